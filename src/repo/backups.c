@@ -200,7 +200,8 @@ static errint_t fail_ambiguous(struct repo *r, const char *why, const GPtrArray 
                                        utc_text(b->info.time.sec, time), host, b->info.inodes - 1,
                                        b->info.inodes == 2 ? "" : "s");
         }
-        return repo_fail(r, -ENOTUNIQ, "%s; give the id of one of these backups:%s", why, list->str);
+        return repo_fail(r, -ENOTUNIQ, "%s; give the id of one of these backups:%s", why,
+                         list->str);
 }
 
 static errint_t check_rivals(struct repo *r, GArray *backups, struct backup *best) {
@@ -311,8 +312,9 @@ static errint_t fail_not_found(struct repo *r, GArray *backups, const char *name
                 if (backup_at(backups, i)->error == 0)
                         continue;
                 (void)backup_fail(r, backup_at(backups, i));
-                return repo_fail(r, -ENOENT, "there is no backup %s among those that can be read: %s",
-                                 quoted, repo_error(r));
+                return repo_fail(r, -ENOENT,
+                                 "there is no backup %s among those that can be read: %s", quoted,
+                                 repo_error(r));
         }
         return repo_fail(r, -ENOENT, "there is no backup %s; `coterie repo list DIR` shows the ids",
                          quoted);

@@ -5,6 +5,7 @@ import json
 import os
 import signal
 import subprocess
+import time
 
 from daemon import BIN
 from harness import eq, group_options, test
@@ -257,11 +258,12 @@ def a_missing_or_old_backup_is_advice_or_a_fault(t):
 
     path = t.dir / f'repo/backups/{made["id"]}.index'
     index = bytearray(path.read_bytes())
-    index[15] -= 1  # the fourth byte of its date: twelve days
+    seconds = 2 * (int(time.time()) - 27 * 3600)  # as a signed varint
+    index[12:17] = bytes(seconds >> 7 * i & 127 | (i < 4) << 7 for i in range(5))
     path.unlink()
     path.with_stem(hashlib.sha256(index).hexdigest()).write_bytes(index)
     lacks('more than 26h ago')
-    eq(backup('--backup-age', '30d')[:2], (0, 'ok'))
+    eq(backup('--backup-age', '2d')[:2], (0, 'ok'))
 
 
 @test

@@ -209,7 +209,7 @@ CLUSTER = [r'coterie cluster (?!init --db|join --db)', rf'coteried --db /var/lib
 OWN_TEST = [r'coterie .*\| (age|ssh|restic) ',  # cli.backups.repo_pipes
             r'coterie (edit|service wait) ',  # cli.services.service
             r'coterie undo ',  # cli.versions.undo
-            r'coterie repo restore .* --node-config',  # it changes the machine; cli.backups.repo_config
+            r'coterie (repo )?restore .* --node-config',  # it changes the machine; cli.backups.repo_config
             r'coterie doctor --all-nodes --backup-age ',  # cli.doctor
             r'coterie wear',  # cli.disks.wear
             r'coterie service adopt ',  # it changes the machine; cluster.services, package.guide

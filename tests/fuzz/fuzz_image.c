@@ -21,6 +21,8 @@ static void image(const uint8_t *p, size_t n, size_t step) {
         if (end < 0)
                 return;
         POST(r == 0 && hash128_equal(tree_digest(s.tree), tree_digest_recompute(s.tree)));
+        size_t appendix_len = 0;
+        POST(!image_builder_appendix(b, &appendix_len) || appendix_len < n);
         CLEANUP(image_freep) struct image *again = NULL;
         CLEANUP(enc_done) struct enc e;
         enc_init(&e, 64u << 20);

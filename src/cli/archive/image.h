@@ -5,6 +5,8 @@
 #include "store/store.h"
 #include "repl/backup.h"
 
+#include <glib.h>
+
 struct image_told { /* by whoever gives the image */
         struct position pos;
         struct hash128 digest;
@@ -39,12 +41,14 @@ struct backup_writer {
 };
 errint_t backup_head(void *writer, const struct image_told *told);
 errint_t backup_add(void *writer, const void *p, size_t n);
+errint_t backup_add_config(struct backup_writer *w, const GPtrArray *files); /* after the image; as in repo/node_config.h */
 errint_t backup_finish(struct backup_writer *w); /* on the medium afterwards */
 
-/* doing: as progress.h has it. Reads and verifies it whole: checksums, then the state's own digest. -EBADMSG, -ENOTSUP (a newer format): with a line in fault. */
-errint_t backup_read(const struct cli *cli, const char *doing, int fd, struct state *ret, uint64_t *ret_adopted, struct image_told *ret_told, char *fault, size_t fault_size);
+/* doing: as progress.h has it. Reads and verifies it whole: checksums, then the state's own digest. -EBADMSG, -ENOTSUP (a newer format): with a line in fault.
+ * ret_config may be NULL. It gets the node's configuration, or stays as it is if that cannot be decoded. */
+errint_t backup_read(const struct cli *cli, const char *doing, int fd, struct state *ret, uint64_t *ret_adopted, struct image_told *ret_told, GPtrArray **ret_config, char *fault, size_t fault_size);
 /* The same by name: 0, or the exit code after the line was printed. */
-int backup_load_file(const struct cli *cli, const char *path, struct state *ret, uint64_t *ret_adopted, struct image_told *ret_told);
+int backup_load_file(const struct cli *cli, const char *path, struct state *ret, uint64_t *ret_adopted, struct image_told *ret_told, GPtrArray **ret_config);
 
 /* check.c: the store's own check, with its steps shown. */
 errint_t check_database(const struct cli *cli, const char *path, void (*fault)(void *ctx, const char *line), void *ctx,

@@ -2,11 +2,10 @@
  * and what a restore has left out. */
 #include "doctor.h"
 
+#include "archive/missing_services.h"
 #include "base/child.h"
 #include "cluster/host.h"
-#include "common/command_line.h"
 #include "common/times.h"
-#include "repo/missing_services.h"
 #include "repo/session.h"
 
 #include <inttypes.h>
@@ -169,7 +168,7 @@ void check_restored_services(struct doctor *d) {
         g_autofree char *note = missing_services_path(d->db);
         cleanup_free char *shown = cli_shown(note);
         g_autofree char *remedy = g_strdup_printf(
-                "run `coterie repo restore DIR ID --node-config`; if it is not wanted, remove %s",
+                "restore that backup with --node-config and without --db; if it is not wanted, remove %s",
                 shown);
 
         for (guint i = 0; i < names->len; i++)

@@ -1,9 +1,9 @@
 /* backup.c: `coterie repo backup`. */
 #include "session.h"
 
+#include "archive/config_save.h"
 #include "archive/image.h"
 #include "common/progress.h"
-#include "config_save.h"
 #include "repo/writer.h"
 
 #include <time.h>

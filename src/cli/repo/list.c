@@ -32,7 +32,8 @@ static struct table *backup_table(GArray *backups, const char *detail) {
         for (guint i = 0; i < backups->len; i++)
                 has_names = has_names || backup_at(backups, i)->info.name[0];
         struct table *t = table_new(has_names ? 8 : 7);
-        table_row(t, (const char *const[]){"ID", "TIME", "HOST", "INODES", "SIZE", detail, "TREE", "NAME"});
+        table_row(t, (const char *const[]){"ID", "TIME", "HOST", "INODES", "SIZE", detail, "TREE",
+                                           "NAME"});
         return t;
 }
 

@@ -2,6 +2,7 @@
 #include "commands.h"
 #include "session.h"
 
+#include "archive/config_restore.h"
 #include "archive/owner_options.h"
 #include "common/interrupt.h"
 #include "common/output.h"
@@ -117,7 +118,7 @@ static const char *restore_mistake(const struct arguments *a) {
                 return "--exact needs one PATH; / is the whole tree";
         if (!exact && (arg_given(a, "--exclude") || arg_given(a, "--exclude-from")))
                 return "only --exact can exclude paths";
-        if (database && arg_given(a, "--to"))
+        if (database && arg_given(a, "--to") && !config)
                 return "give either --to or --db";
         if (!database && !exact && !config && !arg_given(a, "--to"))
                 return "give either --to or --db, or --exact or --node-config";
@@ -188,11 +189,16 @@ const struct cli_command command_repo = COMMAND(
                         .id = INIT),
                 COMMAND("backup", "DIR", cli_repo,
                         "save the tree and this node's configuration; only new chunks are written",
-                        .options = OPTIONS(OPTION("--name NAME", "give it a name, which serves as its ID; prune keeps it"), SYNC_LEVEL), .id = BACKUP),
+                        .options = OPTIONS(
+                                OPTION("--name NAME",
+                                       "give it a name, which serves as its ID; prune keeps it"),
+                                SYNC_LEVEL),
+                        .id = BACKUP),
                 COMMAND("list", "DIR", cli_repo, "list the backups, oldest first", .id = LIST),
                 COMMAND("diff", "DIR [[ID] ID]", cli_repo,
                         "paths added (+), removed (-), or changed in content (M), type (T) or metadata (U); by default, what the latest backup changed",
-                        .options = OPTIONS(OPTION("--live", "compare the backup with the running tree")),
+                        .options = OPTIONS(
+                                OPTION("--live", "compare the backup with the running tree")),
                         .id = DIFF),
                 COMMAND("ls", "DIR ID [PATH]", cli_repo,
                         "list a backup's files, or those below PATH", .id = LS),
@@ -201,17 +207,20 @@ const struct cli_command command_repo = COMMAND(
                         .options = OPTIONS(
                                 OPTION("--to DIRECTORY",
                                        "as files: these paths of the tree, or all"),
-                                OPTION("--overwrite", "replace files that exist in DIRECTORY, or those of --node-config"),
-                                OPTION("--exact", "make one PATH of the running tree as it was, as a change that undo takes back; this deletes newer files"),
+                                OPTION("--overwrite",
+                                       "replace files that exist in DIRECTORY, or those of --node-config"),
+                                OPTION("--exact",
+                                       "make one PATH of the running tree as it was, as a change that undo takes back; this deletes newer files"),
                                 EXCLUDE_OPTIONS,
-                                OPTION_YES("with --exact, also delete in the whole tree, and replace paths that have no history; with --node-config, trust another user's repository"),
+                                OPTION_YES(
+                                        "with --exact, also delete in the whole tree, and replace paths that have no history; with --node-config, trust another user's repository"),
                                 OPTION_EXPOSE,
                                 OPTION("--dry-run", "only show what would be restored"),
                                 OPTION("--numeric-owner", "restore owners by id (the default)"),
                                 OPTION("--owner-names",
                                        "restore owners by name, where the name exists here"),
                                 OPTION("--db FILE", "as a new database, like coterie restore"),
-                                OPTION("--node-config", "the node's options and definitions of services, in their places or below --to")),
+                                OPTION_NODE_CONFIG),
                         .id = RESTORE),
                 COMMAND("verify", "DIR", cli_repo, "read and check every chunk of every backup",
                         .options = OPTIONS(
@@ -231,7 +240,8 @@ const struct cli_command command_repo = COMMAND(
                                 OPTION("--dry-run", "only show what would be removed")),
                         .id = PRUNE),
                 COMMAND("forget", "DIR ID", cli_repo, "remove one backup; prune frees its chunks",
-                        .options = OPTIONS(OPTION_YES("also remove a named backup that is given by its id")),
+                        .options = OPTIONS(
+                                OPTION_YES("also remove a named backup that is given by its id")),
                         .id = FORGET),
                 COMMAND("metrics", "DIR", cli_repo,
                         "print the time of this host's last good backup, for Prometheus",

@@ -1,63 +1,18 @@
 /* restore.c: `coterie repo restore`. */
+#include "archive/config_restore.h"
 #include "archive/image.h"
 #include "common/progress.h"
-#include "config/options.h"
-#include "config_restore.h"
-#include "missing_services.h"
-#include "repo/node_config.h"
 #include "restore_exact.h"
 #include "restore_files.h"
 
-/* The database is complete without this, so a failure is only a warning. */
-static void note_missing_services(struct repo_session *s, const struct backup *b,
+static void note_missing_services(const struct repo_session *s, const struct backup *b,
                                   struct snapshot *snapshot, const char *database) {
         g_autoptr(GPtrArray) files = nullptr;
-        errint_t r = snapshot_read_config(snapshot, &files);
+        g_autofree char *command =
+                g_strdup_printf("coterie repo restore DIR %.8s --node-config", b->name);
 
-        if (r < 0) {
-                (void)cli_fail(s->cli, 0, "warning: the node's configuration in this backup cannot "
-                                          "be read; see `coterie repo verify DIR`");
-                return;
-        }
-        r = missing_services_note(database, files);
-        if (r < 0)
-                (void)cli_fail(s->cli, 0, "warning: the missing services cannot be noted: %s",
-                               strerror(-r));
-        g_autoptr(GPtrArray) missing = missing_services_load(database);
-        if (missing->len > 0)
-                (void)cli_fail(s->cli, 0,
-                               "this machine lacks the definitions of %s that the backup has; "
-                               "`coterie repo restore DIR %.8s --node-config` puts them back",
-                               counted(missing->len, "service", "services").text, b->name);
-}
-
-/* So that `doctor` does not miss a service that is later removed on purpose. */
-static void settle_missing_services(void) {
-        CLEANUP(options_done) struct options options;
-
-        options_init(&options);
-        options.defers_group = true;
-        if (config_read(&options, config_installed(), (char[OPTIONS_REASON]){}) == 0 &&
-            options.db.text[0])
-                missing_services_settle(options.db.text);
-}
-
-static int restore_config(struct repo_session *s, const struct backup *b,
-                          const struct config_restore *config, bool dry_run) {
-        json_auto_t *result = json_pack("{s:s}", "id", b->name);
-        cleanup_free char *host = cli_shown(b->info.host);
-        const bool installs = !dry_run && !arg_given(s->args, "--to");
-
-        progress_end();
-        if (config_restore_write(config, result) != 0)
-                return CTL_FAILED;
-        if (installs)
-                settle_missing_services();
-        session_print(s, stdout, json_incref(result),
-                      "%s the configuration that %s had in backup %.8s%s",
-                      dry_run ? "would restore" : "restored", host, b->name,
-                      installs ? "; restart the daemon and the runner of services, if they run" : "");
-        return 0;
+        (void)snapshot_read_config(snapshot, &files); /* without them, the next call warns */
+        config_restore_note_missing(s->cli, files, database, command);
 }
 
 /* `config` may be NULL. */
@@ -98,6 +53,34 @@ static int restore_state(struct repo_session *s, const struct backup *b, struct 
         return 0;
 }
 
+static int restore_with_config(struct repo_session *s, const struct backup *b,
+                               struct snapshot *snapshot, bool dry_run) {
+        g_autoptr(GPtrArray) files = nullptr;
+        CLEANUP(config_restore_freep) struct config_restore *config = nullptr;
+        json_auto_t *result = json_pack("{s:s}", "id", b->name);
+        const errint_t error = snapshot_read_config(snapshot, &files);
+        struct config_source source = {files, .selection = s->args->words + 2, .dry_run = dry_run};
+
+        if (error == -ENODATA)
+                return session_report_damage(s, result);
+        if (error < 0)
+                return session_fail(s);
+        if (fstat(repo_fd(s->repo), &source.container) < 0)
+                return cli_fail(s->cli, CTL_FAILED, "cannot examine the repository: %s",
+                                strerror(errno));
+        if (config_restore_prepare(s->cli, source, &config) != 0)
+                return CTL_FAILED;
+        if (arg_given(s->args, "--db"))
+                return restore_state(s, b, snapshot, config, dry_run);
+        if (config_restore_write(config, result) != 0)
+                return CTL_FAILED;
+        cleanup_free char *host = cli_shown(b->info.host);
+        session_print(s, stdout, json_incref(result),
+                      "%s the configuration that %s had in backup %.8s",
+                      dry_run ? "would restore" : "restored", host, b->name);
+        return 0;
+}
+
 int repo_command_restore(struct repo_session *s) {
         CLEANUP(snapshot_freep) struct snapshot *snapshot = NULL;
         /* Faults found while looking for the latest backup are not this one's. */
@@ -111,17 +94,12 @@ int repo_command_restore(struct repo_session *s) {
         if (session_list(s) < 0 || backups_find(search, s->backups, s->args->words[1], &b) < 0 ||
             snapshot_load(s->chunks, b, &snapshot) < 0)
                 return session_fail(s);
-        CLEANUP(config_restore_freep) struct config_restore *config = nullptr;
-        if (arg_given(s->args, "--node-config"))
-                exit = config_restore_prepare(s, b, snapshot, &config);
-        if (exit != 0)
-                return exit;
         progress_step(s->cli, "restoring", b->info.bytes, PROGRESS_BYTES);
         const bool dry_run = arg_given(s->args, "--dry-run");
+        if (arg_given(s->args, "--node-config"))
+                return restore_with_config(s, b, snapshot, dry_run);
         if (database)
-                return restore_state(s, b, snapshot, config, dry_run);
-        if (config)
-                return restore_config(s, b, config, dry_run);
+                return restore_state(s, b, snapshot, nullptr, dry_run);
         if (arg_given(s->args, "--exact"))
                 return restore_exact(s, b, snapshot, dry_run);
         return restore_files(s, b, snapshot, dry_run);

@@ -108,8 +108,8 @@ static struct cli_problem want(struct exact_restore *r, size_t i) {
         const size_t planned = plan_count(r->plan);
         const struct cli_problem p =
                 plan_want(r->plan, (struct wanted_path){.path = path, .node = node});
-        r->links += !S_ISDIR(node.mode) && inode->image.attr.nlink > 1 &&
-                    plan_count(r->plan) > planned;
+        r->links +=
+                !S_ISDIR(node.mode) && inode->image.attr.nlink > 1 && plan_count(r->plan) > planned;
         return p;
 }
 

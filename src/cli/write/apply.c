@@ -236,8 +236,7 @@ const struct cli_command command_apply = COMMAND(
         .options = OPTIONS(
                 OPTION("--to PATH",
                        "the subtree; by default the whole tree, whose root keeps its owner and mode"),
-                OPTION("--delete", "delete what DIR does not have"),
-                EXCLUDE_OPTIONS,
+                OPTION("--delete", "delete what DIR does not have"), EXCLUDE_OPTIONS,
                 OPTION("--dry-run",
                        "list the changes, and check them against rules, limits and services"),
                 OPTION("--times", "also update paths that differ only in their mtime"),

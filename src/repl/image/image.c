@@ -163,6 +163,14 @@ errint_t image_read(struct image *i, struct enc *e, size_t enough) {
         return e->err;
 }
 
+#define OBJECT_APPENDIX OBJECT_LOG /* a kind that no image has, but every reader knows */
+
+void image_encode_appendix(struct enc *e, const uint8_t *p, size_t n) {
+        PRE(n > 0 && n < TRANSFER_OBJECT_MAX);
+        for (size_t at = 0; at < n; at += PIECE)
+                frame(e, &(struct piece){.kind = OBJECT_APPENDIX, .total = n + 1, .offset = at, .data = p + at, .len = MIN_OF(n - at, (size_t)PIECE)});
+}
+
 /* --- taking */
 struct image_builder {
         uint8_t partial[IMAGE_FRAME_MAX + 4];
@@ -319,6 +327,13 @@ errint_t image_builder_add(struct image_builder *b, const void *data, size_t n) 
                 b->partial_len = 0;
         }
         return b->err;
+}
+
+const uint8_t *image_builder_appendix(const struct image_builder *b, size_t *ret_len) {
+        if (!b->ended || !b->object || b->object_kind != OBJECT_APPENDIX || b->object_at + 1 != b->object_total)
+                return NULL;
+        *ret_len = (size_t)b->object_at;
+        return b->object;
 }
 
 errint_t image_builder_end(struct image_builder *b, struct state *ret, uint64_t *ret_adopted, char *fault, size_t fault_size) {

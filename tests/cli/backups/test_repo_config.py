@@ -55,23 +55,52 @@ def missed(d):
     return [f['finding'].split(':')[0] for f in findings if 'restored backup' in f['finding']]
 
 
-def from_the_guide(t, r, option):
-    text = (ROOT / 'docs/guide/backup.md').read_text()
-    line = re.search(rf'^coterie repo restore /var/backups/coterie (latest {option}.*)', text, re.M)
-    return r.run('restore', *line[1].replace('/var/lib/coterie', f'{t.dir}/new').split())
+def from_the_guide(t, d, pattern):
+    line = re.search(f'^coterie ({pattern})$', (ROOT / 'docs/guide/backup.md').read_text(), re.M)[1]
+    for example, ours in (('/var/lib/coterie', 'new'), ('/var/backups/coterie', 'repo'),
+                          ('FILE', 'file.backup')):
+        line = line.replace(example, str(t.dir / ours))
+    return d.coterie(*line.split())
 
 
 @test
 def one_command_rebuilds_a_node(t):
     d, r = node(t)
+    (ETC / 'services.d/long.conf').write_text(WEB + '# several frames\n' * 10000)
     made, saved = r.json('backup'), files(ETC)
     eq((made['node_config'], made['bytes'], r.json('list')[0]['bytes']), (True, 120000, 120000))
-    shutil.rmtree(ETC)
-    (t.dir / 'new').mkdir()
-    from_the_guide(t, r, '--db')
-    eq(files(ETC), saved)
-    new = t.daemon('new-node', db=t.dir / 'new/tree.db')
-    eq((contents(new.mnt), missed(new)), (contents(d.mnt), []))
+    d.coterie('backup', t.dir / 'file.backup')
+    db = t.dir / 'new/tree.db'
+    for restore in (lambda: r.run('restore', 'latest', '--db', db, '--node-config'),
+                    lambda: from_the_guide(t, d, 'restore FILE .* --node-config')):
+        shutil.rmtree(ETC)
+        db.parent.mkdir()
+        restore()
+        eq(files(ETC), saved)
+        new = t.daemon('new-node', db=db)
+        eq((contents(new.mnt), missed(new)), (contents(d.mnt), []))
+        new.stop()
+        db.parent.rename(t.dir / f'used-{new.pid}')
+
+
+@test
+def a_backup_file_keeps_the_same_rules(t):
+    d, _ = node(t)
+    file, saved = t.dir / 'file.backup', files(ETC)
+    d.coterie('backup', file)
+    run(releases.programs(BIN.parent) / 'coterie', 'restore', file, '--db', t.dir / 'by-old.db')
+    shutil.rmtree(ETC / 'services.d')
+    (ETC / 'coterie.conf').write_text('# of the package\n')
+    new = t.daemon('new-node', start=False)
+    restore = 'restore', file, '--db', new.db
+    says(d.coterie(*restore, '--node-config', check=False), 'would replace', '--overwrite')
+    eq(d.coterie(*restore, '--overwrite', check=False).returncode, 2)
+    says(d.coterie(*restore), '2 services', f"'{file}' --node-config")
+    eq((list(files(ETC)), missed(new.start())), (['coterie.conf'], ['mail', 'web']))
+    file.chmod(0o666)
+    says(d.coterie('restore', file, '--node-config', '--overwrite', check=False), 'another user')
+    d.coterie('restore', file, '--node-config', '--overwrite', '--yes')
+    eq((files(ETC), missed(new)), (saved, []))
 
 
 @test
@@ -84,7 +113,7 @@ def doctor_misses_the_services_until_they_are_back(t):
     eq((ETC.exists(), missed(new.start())), (False, ['mail', 'web']))
     r.run('restore', 'latest', 'services.d/web.conf', '--node-config')
     eq(missed(new), ['mail'])
-    from_the_guide(t, r, '--node-config')
+    from_the_guide(t, new, 'repo restore .* --node-config')
     (ETC / 'services.d/web.conf').unlink()
     eq(missed(new), [], 'removed on purpose')
 
@@ -185,12 +214,15 @@ def the_last_release_reads_and_keeps_such_a_backup(t):
 
 
 @test(needs_fuse=False)
-def the_golden_backup_with_a_name_and_configuration_is_read(t):
+def the_golden_backups_with_a_name_and_configuration_are_read(t):
     with tarfile.open(ROOT / 'tests/data/repo/repository-2-named.tar') as tar:
         tar.extractall(t.dir)
     r = Repository(t.dir / 'repository', init=False)
     eq([(b['name'], b['host'], b['bytes']) for b in r.json('list')], [('pre-upgrade', 'node1', 12)])
     eq(r.run('cat', 'pre-upgrade', '/app.conf').stdout, 'port = 8080\n')
     r.run('restore', 'pre-upgrade', '--node-config', '--to', t.dir / 'config')
-    eq(files(t.dir / 'config'), {'coterie.conf': (0o644, b'gather_time = 2s\n'),
+    run(BIN / 'coterie', 'restore', ROOT / 'tests/data/backup/node-config-v2.backup',
+        '--node-config', '--to', t.dir / 'of-file')
+    for name in 'config', 'of-file':
+        eq(files(t.dir / name), {'coterie.conf': (0o644, b'gather_time = 2s\n'),
                                  'services.d/web.conf': (0o600, WEB.encode())})

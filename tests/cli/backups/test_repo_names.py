@@ -1,5 +1,4 @@
 """Named backups, their difference from the running tree, and exact restores."""
-import json
 import os
 import re
 import shutil
@@ -75,7 +74,7 @@ def the_recipe_works_as_written(t):
     eq([(c['change'], c['path']) for c in r.json('diff', 'pre-upgrade', '--live')['changes']],
        [('content', '/app/certs/key'), ('added', '/counter'), ('added', '/other/file')])
 
-    d.coterie('undo', '--change', lines[-1].removeprefix('Position: '), '--yes', '--expose')
+    d.coterie('undo', d.mnt / 'app', '--change', lines[-1].removeprefix('Position: '), '--yes')
     eq({path: s[:3] + s[4:] for path, s in state(d.mnt / 'app').items()},
        {path: s[:3] + s[4:] for path, s in upgraded.items()})
     shell(d, forget)
@@ -202,11 +201,11 @@ def parents_come_back_and_lead_nowhere_else(t):
 def undo_takes_back_a_restore_of_several_transactions(t):
     d = t.daemon()
     r = Repository(t.dir / 'repo', d)
-    shell(d, 'mkdir app; for i in 1 2 3; do yes $i | head -c 24M >app/$i; done')
+    shell(d, 'mkdir app; for i in $(seq 9); do yes $i | head -c 8M >app/$i; done')
     r.backup('--name', 'mark')
     before = state(d.mnt / 'app')
     shell(d, 'rm app/*; echo new >app/new')
-    says(r.run('restore', 'mark', '/app', '--exact'), 'transactions')
+    says(r.run('restore', 'mark', '/app', '--exact'), 'too large for one transaction')
     assert state(d.mnt / 'app') == before
     d.coterie('undo', d.mnt / 'app', '--yes')
     eq(os.listdir(d.mnt / 'app'), ['new'])
@@ -219,7 +218,7 @@ def the_live_tree_is_compared_without_a_write(t):
     files = sorted(r.path.rglob('*'))
     eq(r.json('diff', '--live'), {'from': backup, 'to': 'live', 'changes': []})
     upgrade(d)
-    live = json.loads(r.run('diff', backup, '--live', '--json').stdout)
+    live = r.json('diff', backup, '--live')
     eq(sorted(r.path.rglob('*')), files)
     eq(live['changes'], r.json('diff', backup, r.backup())['changes'])
     r.run('diff', backup, 'latest', '--live', status=2)

@@ -37,6 +37,10 @@ const struct blob *image_content(const struct image *i, uint64_t ino); /* NULL: 
 /* Appends whole frames until e holds `enough` bytes or the stream ends; e->len stays what it was: the end was given before. */
 errint_t image_read(struct image *i, struct enc *e, size_t enough);
 
+/* Frames for bytes that follow the image and are no part of its state. They make an object that is never completed, so a reader that
+ * does not ask for them passes over them. n is not 0. */
+void image_encode_appendix(struct enc *e, const uint8_t *p, size_t n);
+
 /* Taking: any series of bytes; then a state with the digest that the stream promised, or -EBADMSG with a line in fault. */
 struct image_builder;
 struct image_builder *image_builder_new(void);
@@ -44,5 +48,6 @@ void image_builder_free(struct image_builder *b);
 DEFINE_FREEP(image_builder_free, struct image_builder)
 void image_builder_skip_files(struct image_builder *b); /* for a stream after image_skip_files: they get a blob_stand_in */
 errint_t image_builder_add(struct image_builder *b, const void *p, size_t n);
+const uint8_t *image_builder_appendix(const struct image_builder *b, size_t *ret_len); /* after the last bytes; NULL: there is none */
 /* ret: not initialised; the caller's to free. */
 errint_t image_builder_end(struct image_builder *b, struct state *ret, uint64_t *ret_adopted, char *fault, size_t fault_size);

@@ -43,7 +43,7 @@ struct index_info {
         struct position pos;
         struct hash128 digest;
         uint64_t inodes, bytes; /* of the inodes' content, without holes */
-        uint64_t config_bytes;  /* of the chunk before that (repo/node_config.h); 0: there is none */
+        uint64_t config_bytes; /* of the chunk before that (repo/node_config.h); 0: there is none */
         /* Since version 2. An index in which all three are zero is written as version 1, and must
          * have no slices. */
         uint64_t tree;    /* the same for all backups of one tree; 0: not known */

@@ -1,5 +1,6 @@
 /* node_config.h: the local files that a node needs beside its tree: the daemon's options, and the
- * definitions of services. A backup holds them in one chunk; docs/internals/format.md has the bytes.
+ * definitions of services. A backup holds them in one chunk; docs/internals/format.md has the
+ * bytes.
  *
  * A file has a kind and a name, but no path or owner. So whatever a backup holds, the program that
  * restores it chooses the directories. Pure. */

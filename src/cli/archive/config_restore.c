@@ -2,9 +2,11 @@
 #include "config_restore.h"
 
 #include "common/consent.h"
+#include "common/message.h"
 #include "common/output.h"
 #include "common/progress.h"
 #include "config/options.h"
+#include "missing_services.h"
 #include "repo/node_config.h"
 #include "rollout/definition.h"
 #include "txn/submit.h"
@@ -25,7 +27,7 @@ struct config_step {
 
 struct config_restore {
         const struct cli *cli;
-        GPtrArray *files;
+        struct config_source source;
         GArray *steps; /* struct config_step */
 };
 
@@ -37,7 +39,6 @@ void config_restore_free(struct config_restore *r) {
         if (!r)
                 return;
         g_array_unref(r->steps);
-        g_clear_pointer(&r->files, g_ptr_array_unref);
         free(r);
 }
 
@@ -67,28 +68,32 @@ static bool is_named_by(const struct node_file *f, const char *word) {
                (f->kind == NODE_FILE_SERVICE && strcmp(word, SERVICES) == 0);
 }
 
-static bool is_selected(const struct arguments *args, const struct node_file *f) {
-        for (size_t i = 2; i < args->n; i++)
-                if (is_named_by(f, args->words[i]))
+static bool is_selected(char *const *selection, const struct node_file *f) {
+        for (char *const *word = selection; *word; word++)
+                if (is_named_by(f, *word))
                         return true;
-        return args->n == 2;
+        return !selection[0];
 }
 
-static int check_operands(const struct config_restore *r) {
-        const struct arguments *args = &r->cli->args;
+static int check_selection(const struct config_restore *r) {
+        const GPtrArray *files = r->source.files;
         g_autoptr(GString) why = g_string_new("the node's configuration in this backup has only");
 
-        for (guint k = 0; k < r->files->len; k++) {
-                g_autofree char *relative = relative_path(r->files->pdata[k]);
+        if (files->len == 0)
+                return cli_fail(r->cli, CTL_FAILED,
+                                "this backup holds no configuration of a node: there was none, or "
+                                "an older release made it; use a later backup");
+        for (guint i = 0; i < files->len; i++) {
+                g_autofree char *relative = relative_path(files->pdata[i]);
                 cleanup_free char *shown = cli_shown(relative);
                 g_string_append_printf(why, " %s", shown);
         }
-        for (size_t i = 2; i < args->n; i++) {
+        for (char *const *word = r->source.selection; *word; word++) {
                 bool is_known = false;
-                for (guint k = 0; k < r->files->len; k++)
-                        is_known = is_known || is_named_by(r->files->pdata[k], args->words[i]);
+                for (guint i = 0; i < files->len; i++)
+                        is_known = is_known || is_named_by(files->pdata[i], *word);
                 if (!is_known)
-                        return submit_fail_path(r->cli, CTL_FAILED, args->words[i], why->str);
+                        return submit_fail_path(r->cli, CTL_FAILED, *word, why->str);
         }
         return 0;
 }
@@ -133,8 +138,7 @@ static int compare(const struct cli *cli, struct config_step *step) {
 
 static int ask_to_replace(const struct config_restore *r) {
         g_autoptr(GString) paths = g_string_new(nullptr);
-        const struct consent consent = {.option = "--overwrite",
-                                        .dry_run = arg_given(&r->cli->args, "--dry-run")};
+        const struct consent consent = {.option = "--overwrite", .dry_run = r->source.dry_run};
 
         for (guint i = 0; i < r->steps->len; i++) {
                 const struct config_step *step = &g_array_index(r->steps, struct config_step, i);
@@ -150,59 +154,39 @@ static int ask_to_replace(const struct config_restore *r) {
                            paths->str);
 }
 
-/* Root runs the commands of a definition, and whoever can write a repository can add one. */
-static int ask_if_foreign(const struct repo_session *s) {
-        const struct consent consent = {.option = "--yes",
-                                        .dry_run = arg_given(s->args, "--dry-run")};
-        struct stat st;
+/* Root runs the commands of a definition, and whoever can write a backup can add one. */
+static int ask_if_foreign(const struct config_restore *r) {
+        const struct consent consent = {.option = "--yes", .dry_run = r->source.dry_run};
+        const struct stat *st = &r->source.container;
+        const bool is_ours = st->st_uid == 0 || st->st_uid == geteuid();
 
-        if (arg_given(s->args, "--to") ||
-            (fstat(repo_fd(s->repo), &st) == 0 && (st.st_uid == 0 || st.st_uid == geteuid()) &&
-             !(st.st_mode & (S_IWGRP | S_IWOTH))))
+        if (arg_given(&r->cli->args, "--to") || (is_ours && !(st->st_mode & (S_IWGRP | S_IWOTH))))
                 return 0;
-        return consent_ask(s->cli, consent,
-                           "another user can write the repository, and so chooses the commands "
-                           "that the restored services run; to read them first, restore "
-                           "--node-config --to a new directory");
+        return consent_ask(r->cli, consent,
+                           "another user can write this backup, and so chooses the commands that "
+                           "the restored services run; to read them first, restore --node-config "
+                           "--to a new directory");
 }
 
-static int read_files(struct repo_session *s, const struct backup *b, struct snapshot *snapshot,
-                      GPtrArray **ret) {
-        const errint_t error = snapshot_read_config(snapshot, ret);
-        json_auto_t *unused = json_object();
-
-        progress_end();
-        if (error == -ENODATA)
-                return session_report_damage(s, unused);
-        if (error < 0)
-                return session_fail(s);
-        if ((*ret)->len > 0)
-                return 0;
-        return cli_fail(s->cli, CTL_FAILED,
-                        "backup %.8s holds no configuration of a node: there was none, or an older "
-                        "release made it; `coterie repo list DIR --json` shows node_config for "
-                        "those that do",
-                        b->name);
-}
-
-int config_restore_prepare(struct repo_session *s, const struct backup *b,
-                           struct snapshot *snapshot, struct config_restore **ret) {
+int config_restore_prepare(const struct cli *cli, struct config_source source,
+                           struct config_restore **ret) {
         CLEANUP(config_restore_freep) struct config_restore *r = NEW(struct config_restore);
 
-        r->cli = s->cli;
-        r->steps = g_array_new(FALSE, FALSE, sizeof(struct config_step));
+        *r = (struct config_restore){cli, source,
+                                     g_array_new(FALSE, FALSE, sizeof(struct config_step))};
         g_array_set_clear_func(r->steps, step_done);
-        int exit = read_files(s, b, snapshot, &r->files) ?: check_operands(r);
-        for (guint i = 0; exit == 0 && i < r->files->len; i++) {
-                struct config_step step = {.file = r->files->pdata[i]};
-                if (!is_selected(s->args, step.file))
+        progress_end();
+        int exit = check_selection(r);
+        for (guint i = 0; exit == 0 && i < source.files->len; i++) {
+                struct config_step step = {.file = source.files->pdata[i]};
+                if (!is_selected(source.selection, step.file))
                         continue;
-                step.path = place_of(s->cli, step.file);
-                exit = compare(s->cli, &step);
+                step.path = place_of(cli, step.file);
+                exit = compare(cli, &step);
                 g_array_append_val(r->steps, step);
         }
         if (exit == 0)
-                exit = ask_if_foreign(s) ?: ask_to_replace(r);
+                exit = ask_if_foreign(r) ?: ask_to_replace(r);
         if (exit == 0)
                 *ret = steal_pointer(&r);
         return exit;
@@ -243,22 +227,58 @@ static int write_file(const struct cli *cli, const struct config_step *step) {
         return output_commit(cli, &f, step->path);
 }
 
+/* So that `doctor` does not miss a service that is later removed on purpose. */
+static void settle_missing_services(void) {
+        CLEANUP(options_done) struct options options;
+
+        options_init(&options);
+        options.defers_group = true;
+        if (config_read(&options, config_installed(), (char[OPTIONS_REASON]){}) == 0 &&
+            options.db.text[0])
+                missing_services_settle(options.db.text);
+}
+
 int config_restore_write(const struct config_restore *r, json_t *result) {
         static const char *const verbs[] = {"create", "replace", "keep"};
         json_t *list = json_array();
 
+        progress_end();
         (void)json_object_set_new(result, "node_files", list); /* only memory can lack */
         for (guint i = 0; i < r->steps->len; i++) {
                 const struct config_step *step = &g_array_index(r->steps, struct config_step, i);
                 cleanup_free char *shown = cli_shown(step->path);
-                if (step->action != CONFIG_KEEP && !arg_given(&r->cli->args, "--dry-run") &&
+                if (step->action != CONFIG_KEEP && !r->source.dry_run &&
                     write_file(r->cli, step) != 0)
                         return CTL_FAILED;
-                (void)json_array_append_new(list, json_pack("{s:s, s:o}", "action",
-                                                            verbs[step->action], "path",
-                                                            json_escaped(step->path)));
+                (void)json_array_append_new(list,
+                                            json_pack("{s:s, s:o}", "action", verbs[step->action],
+                                                      "path", json_escaped(step->path)));
                 if (!r->cli->json)
                         (void)printf("%-7s %s\n", verbs[step->action], shown);
         }
-        return 0;
+        if (r->source.dry_run || arg_given(&r->cli->args, "--to"))
+                return 0;
+        settle_missing_services();
+        return cli_done(r->cli,
+                        "the daemon and the runner of services read these files when they start");
+}
+
+/* The database is complete without this, so a failure is only a warning. */
+void config_restore_note_missing(const struct cli *cli, const GPtrArray *files,
+                                 const char *database, const char *command) {
+        if (!files) {
+                (void)cli_fail(cli, 0,
+                               "warning: the node's configuration in this backup cannot be read");
+                return;
+        }
+        const errint_t r = missing_services_note(database, files);
+        if (r < 0)
+                (void)cli_fail(cli, 0, "warning: the missing services cannot be noted: %s",
+                               strerror(-r));
+        g_autoptr(GPtrArray) missing = missing_services_load(database);
+        if (missing->len > 0)
+                (void)cli_fail(cli, 0,
+                               "this machine lacks the definitions of %s that the backup has; "
+                               "`%s` puts them back",
+                               counted(missing->len, "service", "services").text, command);
 }
