@@ -125,7 +125,7 @@ static errint_t explain(struct repo_writer *w, errint_t r) {
 }
 
 errint_t repo_writer_add_config(struct repo_writer *w, const GPtrArray *files) {
-        CLEANUP(enc_done) struct enc e;
+        CLEANUP(enc_done) struct enc e = {};
         struct index_chunk chunk = {};
 
         PRE(w->index->info.inodes == 0 && w->index->info.config_bytes == 0);

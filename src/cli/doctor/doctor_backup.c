@@ -57,7 +57,11 @@ static int print_last_good(void *search) {
         const errint_t r = repo_open_unlocked(repo) ?: backups_list(repo, &backups);
         int64_t time = 0;
 
-        for (guint i = r < 0 ? 0 : backups->len; time == 0 && i-- > 0;) {
+        if (r != 0) {
+                (void)dprintf(STDOUT_FILENO, "%s", repo_error(repo));
+                return -r;
+        }
+        for (guint i = backups->len; time == 0 && i-- > 0;) {
                 const struct backup *b = backup_at(backups, i);
                 const bool is_ours = s->tree == 0 || b->info.tree == s->tree;
                 /* An empty backup of this very tree is what there was to save. */
@@ -65,11 +69,8 @@ static int print_last_good(void *search) {
                 if (is_ours && doubts == 0 && backup_is_whole(chunks, b))
                         time = b->info.time.sec;
         }
-        if (r < 0)
-                (void)dprintf(STDOUT_FILENO, "%s", repo_error(repo));
-        else
-                (void)dprintf(STDOUT_FILENO, "%" PRId64, time);
-        return -r;
+        (void)dprintf(STDOUT_FILENO, "%" PRId64, time);
+        return 0;
 }
 
 /* In a child, because a network mount can hang. */

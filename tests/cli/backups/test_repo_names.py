@@ -207,7 +207,8 @@ def undo_takes_back_a_restore_of_several_transactions(t):
     shell(d, 'rm app/*; echo new >app/new')
     says(r.run('restore', 'mark', '/app', '--exact'), 'too large for one transaction')
     assert state(d.mnt / 'app') == before
-    d.coterie('undo', d.mnt / 'app', '--yes')
+    last = d.coterie('changes', d.mnt / 'app').stdout.split()[0]
+    d.coterie('undo', d.mnt / 'app', '--change', last, '--yes')
     eq(os.listdir(d.mnt / 'app'), ['new'])
 
 
