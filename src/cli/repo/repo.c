@@ -208,12 +208,15 @@ const struct cli_command command_repo = COMMAND(
                                 OPTION("--to DIRECTORY",
                                        "as files: these paths of the tree, or all"),
                                 OPTION("--overwrite",
-                                       "replace files that exist in DIRECTORY, or those of --node-config"),
+                                       "replace existing files in DIRECTORY, or of --node-config"),
                                 OPTION("--exact",
-                                       "make one PATH of the running tree as it was, as a change that undo takes back; this deletes newer files"),
+                                       "make one PATH of the running tree as it was, and delete "
+                                       "newer files; undo takes it back"),
                                 EXCLUDE_OPTIONS,
                                 OPTION_YES(
-                                        "with --exact, also delete in the whole tree, and replace paths that have no history; with --node-config, trust another user's repository"),
+                                        "with --exact, also delete in the whole tree, and replace "
+                                        "paths that have no history; with --node-config, trust "
+                                        "another user's repository"),
                                 OPTION_EXPOSE,
                                 OPTION("--dry-run", "only show what would be restored"),
                                 OPTION("--numeric-owner", "restore owners by id (the default)"),

@@ -72,7 +72,7 @@ def one_command_rebuilds_a_node(t):
     d.coterie('backup', t.dir / 'file.backup')
     db = t.dir / 'new/tree.db'
     for restore in (lambda: r.run('restore', 'latest', '--db', db, '--node-config'),
-                    lambda: from_the_guide(t, d, 'restore FILE .* --node-config')):
+                    lambda: from_the_guide(t, d, 'restore FILE .* --node-config.*')):
         shutil.rmtree(ETC)
         db.parent.mkdir()
         restore()
