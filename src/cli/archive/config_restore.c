@@ -241,6 +241,7 @@ static void settle_missing_services(void) {
 int config_restore_write(const struct config_restore *r, json_t *result) {
         static const char *const verbs[] = {"create", "replace", "keep"};
         json_t *list = json_array();
+        bool has_new_options = false;
 
         progress_end();
         (void)json_object_set_new(result, "node_files", list); /* only memory can lack */
@@ -253,14 +254,17 @@ int config_restore_write(const struct config_restore *r, json_t *result) {
                 (void)json_array_append_new(list,
                                             json_pack("{s:s, s:o}", "action", verbs[step->action],
                                                       "path", json_escaped(step->path)));
+                has_new_options |=
+                        step->file->kind == NODE_FILE_OPTIONS && step->action != CONFIG_KEEP;
                 if (!r->cli->json)
                         (void)printf("%-7s %s\n", verbs[step->action], shown);
         }
         if (r->source.dry_run || arg_given(&r->cli->args, "--to"))
                 return 0;
         settle_missing_services();
-        return cli_done(r->cli,
-                        "the daemon and the runner of services read these files when they start");
+        if (!has_new_options)
+                return 0;
+        return cli_done(r->cli, "if the daemon runs, restart it to use these options");
 }
 
 /* The database is complete without this, so a failure is only a warning. */
