@@ -1,10 +1,23 @@
 /* restore.c: `coterie repo restore`. */
+#include "archive/config_restore.h"
 #include "archive/image.h"
 #include "common/progress.h"
+#include "restore_exact.h"
 #include "restore_files.h"
 
+static void note_missing_services(const struct repo_session *s, const struct backup *b,
+                                  struct snapshot *snapshot, const char *database) {
+        g_autoptr(GPtrArray) files = nullptr;
+        g_autofree char *command =
+                g_strdup_printf("coterie repo restore DIR %.8s --node-config", b->name);
+
+        (void)snapshot_read_config(snapshot, &files); /* without them, the next call warns */
+        config_restore_note_missing(s->cli, files, database, command);
+}
+
+/* `config` may be NULL. */
 static int restore_state(struct repo_session *s, const struct backup *b, struct snapshot *snapshot,
-                         bool dry_run) {
+                         const struct config_restore *config, bool dry_run) {
         const char *database = arg_text(s->args, "--db");
         struct state state;
         uint64_t adopted = 0;
@@ -27,11 +40,44 @@ static int restore_state(struct repo_session *s, const struct backup *b, struct 
         if (exit != 0)
                 return exit;
         cleanup_free char *shown = cli_shown(database);
-        json_t *result = backup_json(b);
+        json_auto_t *result = backup_json(b);
+        if (config && config_restore_write(config, result) != 0)
+                return cli_fail(s->cli, CTL_FAILED,
+                                "the database was restored; repeat the command without --db");
+        if (!dry_run)
+                note_missing_services(s, b, snapshot, database);
         (void)json_object_set_new(result, "database", json_escaped(database));
-        session_print(s, stdout, result, "%s backup %.8s to the database %s: %s",
+        session_print(s, stdout, json_incref(result), "%s backup %.8s to the database %s: %s",
                       dry_run ? "would restore" : "restored", b->name, shown,
                       counted(b->info.inodes, "inode", "inodes").text);
+        return 0;
+}
+
+static int restore_with_config(struct repo_session *s, const struct backup *b,
+                               struct snapshot *snapshot, bool dry_run) {
+        g_autoptr(GPtrArray) files = nullptr;
+        CLEANUP(config_restore_freep) struct config_restore *config = nullptr;
+        json_auto_t *result = json_pack("{s:s}", "id", b->name);
+        const errint_t error = snapshot_read_config(snapshot, &files);
+        struct config_source source = {files, .selection = s->args->words + 2, .dry_run = dry_run};
+
+        if (error == -ENODATA)
+                return session_report_damage(s, result);
+        if (error < 0)
+                return session_fail(s);
+        if (fstat(repo_fd(s->repo), &source.container) < 0)
+                return cli_fail(s->cli, CTL_FAILED, "cannot examine the repository: %s",
+                                strerror(errno));
+        if (config_restore_prepare(s->cli, source, &config) != 0)
+                return CTL_FAILED;
+        if (arg_given(s->args, "--db"))
+                return restore_state(s, b, snapshot, config, dry_run);
+        if (config_restore_write(config, result) != 0)
+                return CTL_FAILED;
+        cleanup_free char *host = cli_shown(b->info.host);
+        session_print(s, stdout, json_incref(result),
+                      "%s the configuration that %s had in backup %.8s",
+                      dry_run ? "would restore" : "restored", host, b->name);
         return 0;
 }
 
@@ -50,7 +96,11 @@ int repo_command_restore(struct repo_session *s) {
                 return session_fail(s);
         progress_step(s->cli, "restoring", b->info.bytes, PROGRESS_BYTES);
         const bool dry_run = arg_given(s->args, "--dry-run");
+        if (arg_given(s->args, "--node-config"))
+                return restore_with_config(s, b, snapshot, dry_run);
         if (database)
-                return restore_state(s, b, snapshot, dry_run);
+                return restore_state(s, b, snapshot, nullptr, dry_run);
+        if (arg_given(s->args, "--exact"))
+                return restore_exact(s, b, snapshot, dry_run);
         return restore_files(s, b, snapshot, dry_run);
 }

@@ -30,10 +30,10 @@ struct admission {
         uint64_t epoch, began_ms; /* in which this node was last primary, and since when */
         uint64_t first_ms;        /* when it first was */
         uint64_t window_end_ms;
-        uint64_t waited_ms;     /* when a call last came outside the window */
-        unsigned waited_calls;  /* how many have, without a pause or a window in between */
-        uint64_t current_ms;    /* no change before this can have been missed */
-        uint64_t absence;       /* counts the epochs before which changes were missed */
+        uint64_t waited_ms;    /* when a call last came outside the window */
+        unsigned waited_calls; /* how many have, without a pause or a window in between */
+        uint64_t current_ms;   /* no change before this can have been missed */
+        uint64_t absence;      /* counts the epochs before which changes were missed */
         GHashTable *restarts;
         uint64_t pruned_ms;
 };

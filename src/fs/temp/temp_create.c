@@ -141,7 +141,8 @@ static enum name_kind kind_of_name(const struct flight *f, int flags) {
 static bool may_be_removed(const struct tree *t, uint64_t dir) {
         bool has_entries = false;
 
-        (void)tree_readdir(t, dir, 2 /* after ".." */, temp_note_entry, &has_entries); /* it exists */
+        (void)tree_readdir(t, dir, 2 /* after ".." */, temp_note_entry,
+                           &has_entries); /* it exists */
         return dir != INO_ROOT && !has_entries;
 }
 

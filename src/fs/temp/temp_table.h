@@ -30,7 +30,7 @@ struct temp {
         struct op_caller caller; /* who created it */
         uint64_t cookie;
         uint64_t created_ms;
-        bool listed;            /* by a pattern of temp_names: it has gather_time, not TEMP_BRIEF_MS */
+        bool listed; /* by a pattern of temp_names: it has gather_time, not TEMP_BRIEF_MS */
         uint64_t not_before_ms; /* the timer leaves it alone until then */
         bool busy;              /* an OP_ADOPT is under way */
         GSList *waiters;        /* gates that wait for it */

@@ -45,10 +45,10 @@ END_TEST
 START_TEST(common_names) {
         static const char *const yes[] = {".ansible_tmpk2_9x", "app.conf.dpkg-new",
                                           "100.conf.tmp.1234"};
-        static const char *const no[] = {
-                "sedA1b2C3",     ".env.sample", ".storage.bak001", ".bashrc",
-                ".ansible",      "a.dpkg-old",  "a.dpkg-dist",     "site.tmp.conf",
-                "tmpfiles.conf", "a.tmp.1.d",   "a.tmp",           "common"};
+        static const char *const no[] = {"sedA1b2C3",   ".env.sample",   ".storage.bak001",
+                                         ".bashrc",     ".ansible",      "a.dpkg-old",
+                                         "a.dpkg-dist", "site.tmp.conf", "tmpfiles.conf",
+                                         "a.tmp.1.d",   "a.tmp",         "common"};
 
         for (size_t i = 0; i < ARRAY_LEN(yes); i++)
                 ck_assert_msg(matches("common", yes[i]), "%s", yes[i]);
