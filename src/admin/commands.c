@@ -139,7 +139,41 @@ static void set_done(void *ctx, errint_t error) {
 }
 
 static void setting_done(void *ctx, const struct op_result *result) {
-        set_done(ctx, result->error);
+        if (result->error == 0)
+                audit_then_reply(targets_of(ctx)->audit, ctx, "", "");
+        else
+                set_done(ctx, result->error);
+}
+
+struct mount_setting_call {
+        struct ctl_call *call;
+        struct op_caller caller;
+        char before[OPTION_TEXT_MAX];
+};
+
+static void mount_setting_done(void *ctx, errint_t error) {
+        cleanup_free struct mount_setting_call *m = ctx;
+        const struct command_targets *t = targets_of(m->call);
+        const char *name = ctl_call_word(m->call, 0);
+        char after[OPTION_TEXT_MAX];
+
+        mount_setting_text(t->settings, name, after, sizeof(after));
+        if (error == 0)
+                audit_node_setting(t->audit, &m->caller, name, m->before, after);
+        set_done(m->call, error);
+}
+
+static void set_of_mount(struct ctl_call *c, const char *name, const char *value) {
+        struct mount_setting_call *m = NEW(struct mount_setting_call);
+        char reason[OPTIONS_REASON];
+
+        m->call = c;
+        m->caller = caller_of(c);
+        mount_setting_text(targets_of(c)->settings, name, m->before, sizeof(m->before));
+        if (mount_setting_set(targets_of(c)->settings, name, value, mount_setting_done, m, reason) == 0)
+                return;
+        free(m);
+        ctl_call_fail(c, CTL_USAGE, "%s", reason);
 }
 
 static void set_replicated(struct ctl_call *c, const struct setting_info *info, const char *value) {
@@ -215,7 +249,7 @@ static void no_setting(struct ctl_call *c, const char *name) {
 static void run_set(struct ctl_call *c) {
         const char *name = ctl_call_word(c, 0), *value = ctl_call_word(c, 1);
         const struct setting_info *info = settings_find(name, strlen(name));
-        char reason[OPTIONS_REASON], number[SETTING_TEXT_MAX];
+        char number[SETTING_TEXT_MAX];
 
         if (ctl_call_count(c) > 2 && strcmp(ctl_call_word(c, 2), "check") != 0)
                 ctl_call_fail(c, CTL_USAGE, "usage: set NAME VALUE [check]");
@@ -231,8 +265,8 @@ static void run_set(struct ctl_call *c) {
                 ctl_call_reply(c, CTL_OK, "", NULL, 0);
         else if (info)
                 set_replicated(c, info, settings_without_unit(info, value, number));
-        else if (mount_setting_set(targets_of(c)->settings, name, value, set_done, c, reason) < 0)
-                ctl_call_fail(c, CTL_USAGE, "%s", reason);
+        else
+                set_of_mount(c, name, value);
 }
 
 static void set_text(json_t *o, const char *key, const char *value) {
@@ -421,7 +455,7 @@ static void run_lease(struct ctl_call *c) {
 }
 
 static void run_cluster(struct ctl_call *c) {
-        cluster_command(targets_of(c)->cluster, c);
+        cluster_command(targets_of(c)->cluster, targets_of(c)->audit, c);
 }
 
 static void run_rule(struct ctl_call *c) {

@@ -92,16 +92,11 @@ static bool lock_within_a_second(void) {
         return pthread_mutex_timedlock(&lock, &until) == 0;
 }
 
-void log_at(enum log_level level, const char *fmt, ...) {
+__attribute__((format(printf, 2, 0))) static void log_formatted(enum log_level level, const char *fmt, va_list ap) {
         char line[LINE_MAX_BYTES];
         int saved = errno;
-        va_list ap;
-
-        if ((int)level > atomic_load_explicit(&max_level, memory_order_relaxed))
-                return;
-        va_start(ap, fmt);
         int n = vsnprintf(line, sizeof(line), fmt, ap);
-        va_end(ap);
+
         if (n >= (int)sizeof(line))
                 memcpy(line + sizeof(line) - sizeof(ELLIPSIS), ELLIPSIS, sizeof(ELLIPSIS));
         flatten(line);
@@ -111,6 +106,24 @@ void log_at(enum log_level level, const char *fmt, ...) {
                         break;
                 }
         errno = saved;
+}
+
+void log_at(enum log_level level, const char *fmt, ...) {
+        va_list ap;
+
+        if ((int)level > atomic_load_explicit(&max_level, memory_order_relaxed))
+                return;
+        va_start(ap, fmt);
+        log_formatted(level, fmt, ap);
+        va_end(ap);
+}
+
+void log_always(enum log_level level, const char *fmt, ...) {
+        va_list ap;
+
+        va_start(ap, fmt);
+        log_formatted(level, fmt, ap);
+        va_end(ap);
 }
 
 /* One unit of output: the bytes taken from the input and the text for them. */

@@ -3,6 +3,7 @@
 #include "common/pager.h"
 #include "common/progress.h"
 #include "txn/delegated.h"
+#include "txn/message.h"
 
 #include "base/child.h"
 #include "base/nearest.h"
@@ -71,7 +72,7 @@ static int run_parsed(struct cli *cli, const struct arguments *global) {
                 return cli_usage(cli, "there is no JSON output");
         if (resolve_refuses(cli->run_dir, why))
                 return cli_fail(cli, CTL_FAILED, "%s", why);
-        return cli->args.command->run(cli);
+        return message_take(cli) ?: cli->args.command->run(cli);
 }
 
 /* argv is the command's name and what follows it. */
@@ -93,6 +94,7 @@ static int run(struct cli *cli, struct arguments *global, char **argv) {
                 exit = run_parsed(cli, global);
         progress_end(); /* where it came to an early one */
         arguments_done(&cli->args);
+        g_free(g_steal_pointer(&cli->message));
         return finish(cli, exit);
 }
 

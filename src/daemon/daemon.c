@@ -345,9 +345,11 @@ static void make_admin(struct daemon *d) {
                                            .read_only = d->loaded.read_only,
                                            .heals = daemon_heals(d)};
         struct nodekeys *nodekeys = nodekeys_new(d->engine, d->net);
+        struct audit *audit = audit_new(&d->cluster, d->state, d->wake);
         const struct eraser_config eraser = {.cluster = &d->cluster,
                                              .state = d->state,
                                              .nodekeys = nodekeys,
+                                             .audit = audit,
                                              .run_dir = rundir_path(d->rundir),
                                              .old_copies = d->extension.ops ? d->extension.ops->old_copies : NULL,
                                              .wake = d->wake};
@@ -362,6 +364,7 @@ static void make_admin(struct daemon *d) {
                                             .report = &d->report,
                                             .settings = mount_settings_new(&settings),
                                             .messages = messages_new(&d->cluster, d->state),
+                                            .audit = audit,
                                             .alarm = conflict_alarm_new(&d->cluster, d->state, d->conflicts, nodekeys),
                                             .installer = conf_installer_new(d->state, nodekeys, d->options->corosync_conf.text),
                                             .nodekeys = nodekeys,

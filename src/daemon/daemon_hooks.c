@@ -31,6 +31,7 @@ static void hook_operation(void *ctx, const struct engine_operation *o) {
         fuse_edge_expect(atomic_load(&d->edge), o->changes, o->pos.seq, o->op->kind != OP_TXN);
         feed_applied(d->feed, o->pos, o->op, o->result, o->changes, o->tree);
         images_applied(d->admin.images, o->tree, o->changes);
+        audit_applied(d->admin.audit, o);
         extension_applied(&d->extension, o);
         if (o->result->error < 0 && o->changes && o->changes->limit && o->op->origin.node == d->net->ops->node_id(d->net))
                 (void)fs_limit(d->fs, o->changes->limit, o->result->error);
@@ -94,6 +95,7 @@ static void hook_replaced(void *ctx, struct state *old, uint64_t lost_ino) {
         fs_replaced(d->fs, old, lost_ino);
         fuse_edge_replaced(atomic_load(&d->edge), old->tree, engine_state(d->engine)->tree);
         images_replaced(d->admin.images);
+        audit_replaced(d->admin.audit, engine_state(d->engine)->tree);
         extension_replaced(&d->extension);
         feed_replaced(d->feed, engine_position(d->engine));
         herald_lost(atomic_load(&d->herald));

@@ -71,6 +71,7 @@ static void run(struct daemon *d, int signals) {
                 due_ms = sooner(due_ms, daemon_resume_finish(d));
                 due_ms = sooner(due_ms, write_rate_tick(d->report.write_rate, d->engine));
                 due_ms = sooner(due_ms, eraser_tick(d->admin.eraser));
+                due_ms = sooner(due_ms, audit_tick(d->admin.audit));
                 due_ms = sooner(due_ms, holders_tick(d->fs, &review_ms));
                 due_ms = sooner(due_ms, extension_tick(&d->extension));
                 status_text_update(&status, &d->cluster, d->fs);
@@ -142,6 +143,7 @@ static void done(struct daemon *d) {
         service_metrics_free(d->report.services);
         conflict_alarm_free(d->admin.alarm);
         conf_installer_free(d->admin.installer);
+        audit_free(d->admin.audit);
         messages_free(d->admin.messages);
         nodekeys_free(d->admin.nodekeys);
         mount_settings_free(d->admin.settings);

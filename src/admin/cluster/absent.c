@@ -1,6 +1,9 @@
 /* absent.c: `coterie cluster force-quorum`, which goes on without the absent nodes. */
 #include "admin/awaited.h"
 
+#include "admin/audit.h"
+#include "admin/caller.h"
+
 #include <glib.h>
 #include <jansson.h>
 
@@ -38,7 +41,8 @@ static json_t *text(const char *s) {
         return json_string(valid);
 }
 
-void absent_force_command(const struct cluster *cluster, struct ctl_call *c, bool if_quorate) {
+void absent_force_command(const struct cluster *cluster, struct audit *audit, struct ctl_call *c,
+                          bool if_quorate) {
         struct net_cluster_info info;
         struct engine_status s;
         struct awaited awaited;
@@ -71,6 +75,10 @@ void absent_force_command(const struct cluster *cluster, struct ctl_call *c, boo
         else if (awaited.step != FORCE_STEP_NONE)
                 net_corosync_force_quorum(cluster->net);
         absent_nodes(cluster, &s.repl, absent, sizeof(absent));
+        if (awaited.step != FORCE_STEP_NONE) {
+                const struct op_caller caller = caller_of(c);
+                audit_forced_quorum(audit, &caller, absent);
+        }
         bool few_votes = cluster_reason(cluster, &s, REASON_FULL, reason, sizeof(reason)) &&
                          s.repl.obstacle == OBSTACLE_FEW_VOTES;
         json_t *o = json_pack("{s:b, s:b, s:b, s:b, s:o, s:o}", "primary", s.repl.primary, "forced",

@@ -132,7 +132,7 @@ static void init_done(void *ctx, errint_t error) {
                 ctl_call_reply(c, CTL_OK, "", NULL, 0);
 }
 
-void cluster_command(const struct cluster *cluster, struct ctl_call *c) {
+void cluster_command(const struct cluster *cluster, struct audit *audit, struct ctl_call *c) {
         const char *name = ctl_call_count(c) > 1 ? ctl_call_word(c, 1) : NULL;
         struct net_cluster_info info;
         uint8_t id[CLUSTER_ID_SIZE];
@@ -142,11 +142,11 @@ void cluster_command(const struct cluster *cluster, struct ctl_call *c) {
                 return;
         }
         if (!name && strcmp(ctl_call_word(c, 0), "force-quorum") == 0) {
-                absent_force_command(cluster, c, false);
+                absent_force_command(cluster, audit, c, false);
                 return;
         }
         if (!name && strcmp(ctl_call_word(c, 0), "force-quorum-if-quorate") == 0) {
-                absent_force_command(cluster, c, true);
+                absent_force_command(cluster, audit, c, true);
                 return;
         }
         if (name && strcmp(ctl_call_word(c, 0), "init-if-needed") == 0) {

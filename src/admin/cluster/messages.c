@@ -4,6 +4,7 @@
  * were. */
 #include "admin/messages.h"
 
+#include "admin/audit.h"
 #include "admin/caller.h"
 #include "base/env.h"
 #include "base/log.h"
@@ -126,6 +127,8 @@ errint_t messages_say(struct messages *m, const struct op_caller *caller, uint8_
         if (tag && strlen(tag) > LIMIT_LOG_TAG)
                 return -ENAMETOOLONG;
         clusterlog_make_tag(tag ? tag : program, own_tag, &tag_len);
+        if (tag_len == strlen(AUDIT_TAG) && memcmp(own_tag, AUDIT_TAG, tag_len) == 0)
+                return -EPERM;
         r = engine_writable(m->cluster->engine);
         if (r < 0)
                 return r;
@@ -364,6 +367,8 @@ static void append_command(struct messages *m, struct ctl_call *c) {
                 ctl_call_fail(c, CTL_USAGE, "the message is longer than %u bytes", LIMIT_LOG_TEXT);
         else if (r == -ENAMETOOLONG)
                 ctl_call_fail(c, CTL_USAGE, "the tag is longer than %u bytes", LIMIT_LOG_TAG);
+        else if (r == -EPERM)
+                ctl_call_fail(c, CTL_USAGE, "the tag " AUDIT_TAG " is reserved for the daemon; choose another");
         else if (r == -EAGAIN)
                 ctl_call_fail(c, CTL_FAILED, "too many messages: the limit per node is a burst of %u, then %u per second", RATE_BURST,
                               RATE_PER_S);

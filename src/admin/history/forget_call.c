@@ -2,6 +2,7 @@
  * and a checkpoint. */
 #include "forget_call.h"
 
+#include "admin/audit.h"
 #include "admin/caller.h"
 #include "ctl/history_protocol.h"
 #include "engine/scrub.h"
@@ -26,7 +27,7 @@ static void finish(void *ctx, errint_t error) {
         if (error < 0)
                 cluster_fail_call(f->config->cluster, f->call, error, "");
         else
-                ctl_call_reply(f->call, CTL_OK, "", NULL, 0);
+                audit_then_reply(f->config->audit, f->call, "", "");
 }
 
 static uint64_t seq_of_last_request(struct shared_state *state) {

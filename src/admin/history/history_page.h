@@ -23,6 +23,7 @@ struct query {
         void *live_xattrs;
         struct history_view *view;
         struct history_span span;
+        GTree *messages; /* that the page does not have yet; only for `messages` */
         /* For a member of the control group; see history_scope.h. */
         struct scope *scope;
         GArray *shown; /* the versions of the last path */

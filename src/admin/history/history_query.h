@@ -15,6 +15,7 @@ void history_answer_state(const struct history_sources *s, struct ctl_call *c);
 void history_answer_arrivals(const struct history_sources *s, struct ctl_call *c);
 void history_answer_unfinished(const struct history_sources *s, struct ctl_call *c);
 void history_answer_pruned(const struct history_sources *s, struct ctl_call *c);
+void history_answer_messages(const struct history_sources *s, struct ctl_call *c);
 void history_answer_recent(const struct history_sources *s, struct ctl_call *c);
 void history_answer_several(const struct history_sources *s, struct ctl_call *c);
 void history_answer_renames(const struct history_sources *s, struct ctl_call *c);

@@ -36,6 +36,7 @@ static const struct query_kind {
 } kinds[] = {
         {"list", 4, history_answer_list, true},
         {"pruned", 4, history_answer_pruned, true},
+        {"messages", 4, history_answer_messages, true},
         {"compare", 5, history_answer_compare, true},
         {"compare", 6, history_answer_compare, true},
         {"state", 3, history_answer_state, true},

@@ -7,6 +7,7 @@
 #include "batches.h"
 
 #include "core/delegation.h"
+#include "core/txn_message.h"
 #include "txn/delegated.h"
 #include "txn/submit.h"
 
@@ -41,6 +42,13 @@ static size_t fitting(const struct cli *cli, const struct txn_entry *entries, si
         const char *previous = "";
         size_t i = 0;
 
+        if (cli->message) {
+                char spelled[LIMIT_PATH];
+                const char *path = txn_message_entry(cli->message, spelled).path;
+                table = strlen(path) + ENTRY_BYTES;
+                paths = 1;
+                names = delegation_count_names(path);
+        }
         for (; i < n; i++) {
                 const struct txn_entry *e = &entries[from_last ? n - 1 - i : i];
                 content += blob_size(e->node.content);

@@ -78,8 +78,10 @@ static int ask(const struct cli *cli, size_t n, const char *const *words, bool n
                 return exit;
         if (r.len > 0)
                 (void)fwrite(r.body, 1, r.len, stderr);
-        return r.status == CTL_OK ? cli_done(cli, "%s", r.message)
-                                  : cli_fail(cli, (int)r.status, "%s", r.message);
+        if (r.status != CTL_OK)
+                return cli_fail(cli, (int)r.status, "%s", r.message);
+        (void)cli_done(cli, "%s", r.message);
+        return cli_changed(cli, !strstr(r.message, RULE_UNCHANGED));
 }
 
 static int change(const struct cli *cli, bool adds) {

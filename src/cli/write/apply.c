@@ -7,6 +7,7 @@
 #include "plan/plan.h"
 #include "receipt.h"
 #include "txn/delegated.h"
+#include "txn/message.h"
 #include "txn/submit.h"
 #include "txn/tree_path.h"
 
@@ -305,4 +306,4 @@ const struct cli_command command_apply = COMMAND(
                 OPTION("--times", "also update paths that differ only in their mtime"),
                 DEPLOYMENT_OPTIONS,
                 OPTION_YES("also delete in the whole tree, or in a directory that a file replaces"),
-                OPTION_NO_CHECK, OPTION_JSON));
+                OPTION_MESSAGE, OPTION_NO_CHECK, OPTION_JSON));

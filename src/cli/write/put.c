@@ -7,6 +7,7 @@
 #include "plan/put_entry.h"
 #include "receipt.h"
 #include "txn/delegated.h"
+#include "txn/message.h"
 #include "txn/submit.h"
 #include "txn/tree_path.h"
 
@@ -152,5 +153,5 @@ const struct cli_command command_put = COMMAND(
                 OPTION("--if-absent", "only if PATH does not exist"),
                 OPTION_MODE("permissions, in octal"),
                 OPTION("--owner USER[:GROUP]", "names or numbers; :GROUP alone keeps the user"),
-                OPTION_EXPOSE, OPTION_NO_CHECK,
+                OPTION_MESSAGE, OPTION_EXPOSE, OPTION_NO_CHECK,
                 OPTION("--json", "write only if the file differs, and print whether it did")));

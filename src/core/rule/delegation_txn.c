@@ -3,6 +3,7 @@
  * Apply trusts a transaction as it trusts root. So all that the kernel would refuse to the user on
  * the mount is refused here, before anything is said about a path's state. */
 #include "op/txn_plan.h"
+#include "core/txn_message.h"
 #include "rule_grant.h"
 
 #include "base/acl.h"
@@ -162,7 +163,7 @@ static errint_t judge_all(const struct delegation *d, const struct tree *t, cons
         struct txn_entry e;
 
         for (txn_reader_init(&reader, op); txn_next(&reader, &e);) {
-                if (is_bare_check(&e))
+                if (is_bare_check(&e) || txn_is_message(&e))
                         continue;
                 struct judgement j = delegation_judge(d, e.path);
                 if (j.verdict == DELEGATION_PERMITTED)
@@ -250,6 +251,8 @@ static errint_t add_guarded(const struct delegation *d, const struct tree *t, st
         const struct inode *old = txn_path_inode(t, e.path);
         cleanup_free struct xattrs *labelled = nullptr;
 
+        if (txn_is_message(&e)) /* it needs no guard, as it has no effect on the tree */
+                return txn_builder_add(b, &e);
         if (e.condition != TXN_IF_SHA256 && !txn_condition_holds(&e, old))
                 return refuse_for(&e, DELEGATION_CONDITION, ret);
         if (e.condition == TXN_IF_ANY && S_ISDIR(e.node.mode) && old && !inode_is_dir(old))

@@ -202,12 +202,16 @@ char *hand_over_marker_text(const struct hand_over *h) {
         return g_strdup_printf("unique %s\n", h->pattern);
 }
 
+bool hand_over_is_marker_name(const char *rule) {
+        return g_str_has_prefix(rule, MARKER);
+}
+
 /* NULL: that pattern is not a marker's. */
 static struct hand_over *read_marker(const struct rule_set *set, unsigned index) {
         g_autofree char *rule = rule_of(set, index);
         g_autofree char *top = grant_only_path(&set->patterns[index]);
 
-        if (!top || !g_str_has_prefix(rule, MARKER))
+        if (!top || !hand_over_is_marker_name(rule))
                 return nullptr;
         const uint64_t uid = g_ascii_strtoull(rule + strlen(MARKER), nullptr, 10);
         struct hand_over *h = hand_over_new(set, index, (uint32_t)uid);

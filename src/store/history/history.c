@@ -89,6 +89,7 @@ void batch_free(void *batch) {
         if (b->move)
                 moved_paths_free(b->move->paths);
         free(b->move);
+        g_clear_pointer(&b->messages, g_tree_unref);
         g_hash_table_destroy(b->contents);
         g_clear_pointer(&b->by_path, g_ptr_array_unref);
         g_ptr_array_unref(b->versions);

@@ -10,6 +10,7 @@ errint_t history_db_create(struct home *h) {
         segments_forget(h);
         return home_exec(
                 h, "DROP TABLE IF EXISTS history_segments;" /* an older release leaves it */
+                   "DROP TABLE IF EXISTS history_messages;" /* likewise */
                    "CREATE TABLE history_paths(path BLOB PRIMARY KEY, data BLOB)"
                    " WITHOUT ROWID;"
                    "CREATE TABLE history_versions(id INTEGER PRIMARY KEY, data BLOB);"
@@ -24,6 +25,7 @@ errint_t history_db_drop(struct home *h) {
                             "DROP TABLE IF EXISTS history_timeline;"
                             "DROP TABLE IF EXISTS history_usage;"
                             "DROP TABLE IF EXISTS history_floors;"
+                            "DROP TABLE IF EXISTS history_messages;"
                             "DROP TABLE IF EXISTS history_versions;"
                             "DROP TABLE IF EXISTS history_contents;"
                             "DROP TABLE IF EXISTS history_extents");
@@ -67,9 +69,10 @@ errint_t history_db_check(struct home *h, const char *table) {
 errint_t history_db_each(struct home *h, const char *table, bool backwards,
                          void (*fn)(void *ctx, const struct history_raw_row *row), void *ctx) {
         const bool is_index = strcmp(table, "history_contents") == 0;
-        const bool has_paths =
-                strcmp(table, "history_paths") == 0 || strcmp(table, "history_segments") == 0;
-        const int key_type = has_paths ? SQLITE_BLOB : SQLITE_INTEGER;
+        const bool has_blob_keys = strcmp(table, "history_paths") == 0 ||
+                                   strcmp(table, "history_segments") == 0 ||
+                                   strcmp(table, "history_messages") == 0;
+        const int key_type = has_blob_keys ? SQLITE_BLOB : SQLITE_INTEGER;
         g_autofree char *text =
                 g_strdup_printf("SELECT * FROM %s ORDER BY 1 %s", table, backwards ? "DESC" : "");
         CLEANUP(statement_end) sqlite3_stmt *st = NULL;

@@ -2,6 +2,7 @@
  * history.c. */
 #include "history/prune/history_prune.h"
 #include "history/prune/history_survey.h"
+#include "history/record/history_announced.h"
 #include "history/record/history_saves.h"
 #include "history/repair/history_scan.h"
 #include "history_private.h"
@@ -72,6 +73,7 @@ errint_t history_open(const struct history_config *config, const struct state *s
         h->captured = g_ptr_array_new();
         h->timeline = timeline_new();
         h->saves = saves_new();
+        h->announced = announced_new();
         h->skew_reports = skew_reports_new();
         h->unneeded = g_hash_table_new_full(g_int64_hash, g_int64_equal, g_free, NULL);
         h->freed = g_array_new(FALSE, FALSE, sizeof(struct oplog_extent));
@@ -121,6 +123,7 @@ void history_close(struct history *h) {
         skew_reports_free(h->skew_reports);
         timeline_free(h->later_skews);
         saves_free(h->saves);
+        announced_free(h->announced);
         g_hash_table_destroy(h->unneeded);
         history_scan_free(h->salvage);
         timeline_free(h->timeline);

@@ -7,6 +7,7 @@
 #include "base/hold.h"
 #include "grant_starts.h"
 #include "history_holds.h"
+#include "history_messages.h"
 #include "history_pruned_paths.h"
 #include "history_rows.h"
 #include "history_skew.h"
@@ -78,6 +79,7 @@ struct batch {
         GPtrArray *versions;       /* struct pending */
         GHashTable *contents;      /* ino -> the last struct pending with a content */
         struct pending_move *move; /* of its last operation; NULL: none */
+        GTree *messages;           /* as history_messages_new makes it; NULL: none */
         uint64_t memory, kept;
         uint64_t content_memory; /* a part of `memory` */
         int64_t lazy_memory;     /* by how much lazy operations have changed `memory` */
@@ -105,6 +107,7 @@ struct unlogged_pruning {
 enum transaction_purpose { PURPOSE_CHECKPOINT, PURPOSE_MAINTENANCE, PURPOSE_FULL_DISK };
 
 /* Parts that the subfolders own. */
+struct announced;
 struct history_scan;
 struct saves;
 struct survey;
@@ -128,6 +131,7 @@ struct history {
         GPtrArray *batches;              /* oldest first; the last one is open */
         struct enc version, temp_states; /* buffers, kept between operations */
         struct saves *saves;
+        struct announced *announced;
         GHashTable *unneeded;  /* inodes with excluded names whose contents no version borrows */
         uint64_t patched[251]; /* by a hash of the inode: bytes since its last whole content */
         bool urgent;           /* a setting changed, or this node's clock was set */

@@ -50,6 +50,7 @@ void history_rows_done(struct history_rows *r) {
         g_clear_pointer(&r->rewritten, g_array_unref);
         g_clear_pointer(&r->replacements, g_hash_table_unref);
         g_clear_pointer(&r->unindexed, g_array_unref);
+        g_clear_pointer(&r->noted, g_array_unref);
         free(steal_pointer(&r->outlines));
         enc_done(&r->scratch);
 }
@@ -369,7 +370,16 @@ static errint_t delete_content(struct history_rows *r, const struct history_row 
         return history_db_delete_content(r->home, row->version.was.ino, row->id);
 }
 
+void history_rows_note_position(struct history_rows *r, struct position pos) {
+        if (!r->noted)
+                r->noted = g_array_new(FALSE, FALSE, sizeof(pos));
+        const guint n = r->noted->len;
+        if (n == 0 || position_cmp(g_array_index(r->noted, struct position, n - 1), pos) != 0)
+                g_array_append_val(r->noted, pos);
+}
+
 errint_t history_rows_remove(struct history_rows *r, const struct history_row *row, GArray *freed) {
+        history_rows_note_position(r, row->version.at.pos);
         add_id(&r->tables[HISTORY_VERSIONS].deleted, row->id);
         history_usage_subtract(r->usage, history_row_usage(row));
         return delete_content(r, row, freed);

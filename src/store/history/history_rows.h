@@ -60,6 +60,7 @@ struct history_rows {
         GArray *rewritten;        /* ids; see history_rows_replace */
         GHashTable *replacements; /* by those ids */
         GArray *unindexed;        /* added versions that the index of contents still lacks */
+        GArray *noted;            /* positions; see history_rows_note_position */
         struct history_outline *outlines; /* a cache by id, until the next flush */
         struct enc scratch;
 };
@@ -105,6 +106,8 @@ errint_t history_rows_add(struct history_rows *r, const struct history_new_row *
                           uint64_t *ret_bytes);
 /* The version has left its entry. contents_flush removes it, unless its content is needed. */
 void history_rows_delete(struct history_rows *r, uint64_t id);
+/* That position may have no version any more; messages_prune will find out. */
+void history_rows_note_position(struct history_rows *r, struct position pos);
 /* These remove a version, or only its content, and append the extents to `freed`. */
 errint_t history_rows_remove(struct history_rows *r, const struct history_row *row, GArray *freed);
 errint_t history_rows_strip(struct history_rows *r, const struct history_row *row, GArray *freed);

@@ -41,6 +41,12 @@ static const char *const sql[STATEMENTS] = {
         [NEXT_PLACES] = "SELECT id, data FROM history_extents WHERE id >= ?1 ORDER BY id LIMIT 1",
         [PUT_PLACES] = "INSERT INTO history_extents VALUES(?1, ?2)",
         [DELETE_PLACES] = "DELETE FROM history_extents WHERE id = ?1",
+        [HAS_MESSAGES] = "SELECT 1 FROM sqlite_master WHERE name = 'history_messages'",
+        [FIND_MESSAGE] = "SELECT 1 FROM history_messages WHERE key = ?1",
+        [NEXT_MESSAGES] = "SELECT key, data FROM history_messages WHERE key > ?1",
+        [PUT_MESSAGE] = "INSERT OR REPLACE INTO history_messages VALUES(?1, ?2)",
+        [DELETE_MESSAGE] = "DELETE FROM history_messages WHERE key = ?1",
+        [DELETE_OLD_MESSAGES] = "DELETE FROM history_messages WHERE key < ?1",
 };
 
 struct sql_query history_sql_begin(struct home *h, enum statement which) {

@@ -1,5 +1,5 @@
-/* history_sql.h (private to history_db.c and the segments): the statements for the history's
- * tables. A connection prepares each when it is first needed. */
+/* history_sql.h (private to history_db.c, the segments and the messages): the statements for the
+ * history's tables. A connection prepares each when it is first needed. */
 #pragma once
 
 #include "home/home_private.h"
@@ -36,6 +36,12 @@ enum statement {
         NEXT_PLACES,
         PUT_PLACES,
         DELETE_PLACES,
+        HAS_MESSAGES,
+        FIND_MESSAGE,
+        NEXT_MESSAGES,
+        PUT_MESSAGE,
+        DELETE_MESSAGE,
+        DELETE_OLD_MESSAGES,
         STATEMENTS
 };
 static_assert(STATEMENTS <= HOME_HISTORY_STATEMENTS, "struct home has a slot for each statement");

@@ -31,7 +31,7 @@ enum home_statement {
         ST_LOG_NUMBERS,
         ST_COUNT
 };
-#define HOME_HISTORY_STATEMENTS 31
+#define HOME_HISTORY_STATEMENTS 37
 struct home {
         unsigned fresh_level; /* feature level, if the database is created now */
         char *path;

@@ -31,7 +31,8 @@ bool cluster_reason(const struct cluster *cluster, const struct engine_status *s
 /* Fails the call, adding the reason to -EROFS. `what` prefixes the message unless it is "". */
 void cluster_fail_call(const struct cluster *cluster, struct ctl_call *c, errint_t error,
                        const char *what);
-void cluster_command(const struct cluster *cluster, struct ctl_call *c);
+struct audit;
+void cluster_command(const struct cluster *cluster, struct audit *audit, struct ctl_call *c);
 /* Tries once, and answers at once; the client repeats the call. The random `token` gives the new
  * cluster its id, and so tells the client whether it was the one that founded it. */
 void founding_command(const struct cluster *cluster, struct ctl_call *c, const char *token);
@@ -42,4 +43,5 @@ void founding_announce_import(const struct cluster *cluster, struct shared_state
 void upgrade_command(const struct cluster *cluster, struct ctl_call *c);
 /* Takes the next step towards a writable node and answers at once; the client repeats the call.
  * With `if_quorate`, it fails unless corosync has a quorum, and never changes corosync's votes. */
-void absent_force_command(const struct cluster *cluster, struct ctl_call *c, bool if_quorate);
+void absent_force_command(const struct cluster *cluster, struct audit *audit, struct ctl_call *c,
+                          bool if_quorate);

@@ -6,6 +6,7 @@
  * targets are borrowed until every call has been answered. */
 #pragma once
 
+#include "admin/audit.h"
 #include "admin/conf_installer.h"
 #include "admin/eraser.h"
 #include "admin/feed.h"
@@ -24,6 +25,7 @@ struct command_targets {
         const struct report_sources *report;
         struct mount_settings *settings;
         struct messages *messages;
+        struct audit *audit;
         struct conflict_alarm *alarm;
         struct conf_installer *installer;
         struct nodekeys *nodekeys;

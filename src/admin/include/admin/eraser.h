@@ -24,6 +24,7 @@ struct eraser_config {
         const struct cluster *cluster; /* its engine is not started yet */
         struct shared_state *state;
         struct nodekeys *nodekeys;
+        struct audit *audit;
         const char *run_dir;
         /* Patterns for glob(3) of further old databases, which stay. NULL ends it, or is none. */
         const char *const *old_copies;

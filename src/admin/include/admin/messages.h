@@ -11,7 +11,7 @@ struct messages *messages_new(const struct cluster *cluster, struct shared_state
 void messages_free(struct messages *m);
 /* Appends the n bytes at p, sanitized. A NULL tag stands for the caller's program name.
  * On success, done is called later from any thread. Errors: -EINVAL (empty), -E2BIG,
- * -ENAMETOOLONG (tag), -EAGAIN (rate limit), -EROFS. */
+ * -ENAMETOOLONG (tag), -EPERM (AUDIT_TAG), -EAGAIN (rate limit), -EROFS. */
 errint_t messages_say(struct messages *m, const struct op_caller *caller, uint8_t severity,
                       const char *tag, const void *p, size_t n,
                       void (*done)(void *ctx, const struct op_result *result), void *ctx);

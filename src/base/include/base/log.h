@@ -17,6 +17,8 @@ void log_write(enum log_level level, const char *line);
 bool log_stderr_is_journal(void);
 void log_set_level(enum log_level level);
 void log_at(enum log_level level, const char *fmt, ...) __attribute__((cold, format(printf, 2, 3)));
+/* The same, whatever log_set_level says. */
+void log_always(enum log_level level, const char *fmt, ...) __attribute__((cold, format(printf, 2, 3)));
 #define log_error(...) log_at(LOG_LEVEL_ERROR, __VA_ARGS__)
 #define log_warning(...) log_at(LOG_LEVEL_WARNING, __VA_ARGS__)
 #define log_notice(...) log_at(LOG_LEVEL_NOTICE, __VA_ARGS__)

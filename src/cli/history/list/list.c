@@ -216,9 +216,14 @@ GList *list_change_rows(const struct user_change *c) {
 }
 
 json_t *list_change_json(const struct user_change *c) {
+        g_autoptr(GList) rows = list_change_rows(c);
+
+        return list_change_json_of(c, rows);
+}
+
+json_t *list_change_json_of(const struct user_change *c, const GList *rows) {
         static const char *const of_path[] = {"path",    "path_hex", "change",
                                               "changed", "other",    "other_hex"};
-        g_autoptr(GList) rows = list_change_rows(c);
         json_t *o = version_json(c->last), *paths = json_array();
 
         for (size_t i = 0; i < ARRAY_LEN(of_path); i++)

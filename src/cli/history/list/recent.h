@@ -13,6 +13,8 @@ struct recent {
         const char *user; /* a name or a number */
         const struct position *at;
         struct position since;
+        const struct position *ended_by; /* the whole change is no later */
+        const char *exclude; /* as history_exclude; a change of only such paths is not wanted */
         bool own_job;            /* the job that this command is part of has made it */
         bool whole_jobs;         /* group the jobs that have called this command like all others */
         const struct row *apart; /* optional: each program of its job makes a change of its own */
@@ -23,6 +25,7 @@ struct recent {
         GPtrArray *rows; /* of that path, and of the other names in those changes' renames */
         struct grouping grouping;
         GPtrArray *changes;   /* the last ones that concern the path, newest first */
+        struct position listed_since; /* the listing begins after it; zeros: it has all */
         struct position lost; /* as in the session */
 };
 void recent_done(struct recent *r);
@@ -30,6 +33,7 @@ void recent_done(struct recent *r);
 /* Reads up to `n` changes of the session's path. Returns an exit status, after printing one line
  * if it is not 0. */
 int recent_read(struct recent *r, unsigned n);
+bool recent_excludes(const struct recent *r, const char *path);
 /* Gives the session the lowest path that holds both the user's and those of the change, unless it
  * has a higher one already. False: it still has the user's. */
 bool recent_widen(struct recent *r, const struct user_change *c);

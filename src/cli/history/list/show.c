@@ -276,7 +276,8 @@ static int compare_change(struct session *s, const struct user_change *c, struct
                 c->last->version.what & VERSION_CAUGHT_UP ? "" : POSITION_WORD(c->before);
         const int exit = session_compare_parts(s, from, POSITION_WORD(end), parts, ret);
         for (GTreeNode *n = exit == 0 ? g_tree_node_first(*ret) : NULL; n; n = g_tree_node_next(n))
-                if (!change_concerns(c, g_tree_node_key(n)))
+                if (!change_concerns(c, g_tree_node_key(n)) ||
+                    (s->hidden && history_excludes(s->hidden, g_tree_node_key(n))))
                         g_ptr_array_add(others, g_tree_node_key(n));
         for (guint i = 0; i < others->len; i++)
                 g_tree_remove(*ret, others->pdata[i]);

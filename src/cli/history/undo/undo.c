@@ -18,6 +18,7 @@
 
 #include "common/consent.h"
 #include "mounted/mounted.h"
+#include "txn/message.h"
 #include "txn/submit.h"
 
 #include <sys/stat.h>
@@ -490,4 +491,4 @@ const struct cli_command command_undo = COMMAND(
                 OPTION("--partial",
                        "if versions are missing, restore the rest; the exit status is still 1"),
                 OPTION("--force", "go on even if the history cannot keep what the undo replaces"),
-                OPTION_EXPOSE, OPTION_NO_FOLLOW, OPTION_JSON));
+                OPTION_MESSAGE, OPTION_EXPOSE, OPTION_NO_FOLLOW, OPTION_JSON));

@@ -41,6 +41,7 @@ GPtrArray *hand_overs_marked(const struct tree *t, const struct op *change);
  * nothing: it asks that the one path be unique. Give the results to g_free. */
 char *hand_over_marker_name(const struct hand_over *h);
 char *hand_over_marker_text(const struct hand_over *h);
+bool hand_over_is_marker_name(const char *rule);
 
 /* What is left open when a directory is closed. */
 struct hand_over_rest {

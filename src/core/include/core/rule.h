@@ -21,6 +21,8 @@
 
 struct tree;
 
+#define RULE_UNCHANGED "nothing was changed" /* in the daemon's answer to a repeated rule */
+
 bool xattr_is_reserved(const char *name, size_t len);
 
 /* --- adding and removing */

@@ -3,6 +3,7 @@
  *
  *   list PATH SINCE CURSOR        the versions of PATH and what is below it; SINCE may be empty
  *   pruned PATH SINCE CURSOR      as list, with only the items HISTORY_PRUNED and HISTORY_LOST
+ *   messages PATH SINCE CURSOR    as list, with only the items HISTORY_MESSAGE
  *   compare PATH FROM TO CURSOR   their states at two moments; TO is empty for the present, and
  *                                 FROM for the moment before the last change up to TO
  *   compare PATH FROM TO PARTS CURSOR    the same for some of those paths, and with a FROM. PARTS
@@ -38,9 +39,9 @@
  *                                 by a rollout that its command has been waiting for
  *   erased REQUEST FAILURE SERVICES    its answer; those services have an old content installed
  *
- * Members of the control group may ask the first eight, `content-of`, `contents` and `several`.
+ * Members of the control group may ask the first nine, `content-of`, `contents` and `several`.
  *
- * The first eight answer with a page: span, the marks FROM and TO, bytes of history_exclude, and
+ * The first nine answer with a page: span, the marks FROM and TO, bytes of history_exclude, and
  * then items, each a u8 kind, bytes path, and what its kind says. */
 #pragma once
 
@@ -80,4 +81,5 @@ enum history_item {
         HISTORY_WRITER_TIME = 20,
         HISTORY_UNFINISHED = 21, /* a mark with the position just before the save's first step */
         HISTORY_DISCARDED = 22,  /* before a version of a side that was discarded: its mark */
+        HISTORY_MESSAGE = 23,    /* the mark of a version, and bytes text; the path is "/" */
 };

@@ -24,6 +24,7 @@ struct pruning {
         struct pruned_paths *pruned_paths;
         uint64_t removed;    /* saves, so far */
         uint64_t most_saves; /* of a path that has got a version */
+        bool has_forgotten;  /* so the messages that an earlier release has left behind go too */
         bool into_segment;   /* where new rows go */
         GArray *emptied; /* struct bare_row; see prune_collect_emptied. NULL: they are not collected
                           */
@@ -45,6 +46,8 @@ errint_t pruning_begin(struct history *h,
                        struct pruning *p); /* reads meta and usage; -ENOENT: no tables */
 errint_t pruning_end(struct history *h, struct pruning *p); /* writes them */
 errint_t history_drop_tables(struct history *h);
+/* pruning_end keeps those that have a version. `messages` may be NULL. */
+errint_t prune_put_messages(struct pruning *p, GTree *messages);
 
 /* history_prune.c */
 errint_t prune_put(struct pruning *p, const char *path);         /* writes p->entry */

@@ -65,9 +65,19 @@ errint_t pruning_begin(struct history *h, struct pruning *p) {
         return r;
 }
 
+errint_t prune_put_messages(struct pruning *p, GTree *messages) {
+        if (!messages)
+                return 0;
+        for (GTreeNode *at = g_tree_node_first(messages); at; at = g_tree_node_next(at))
+                history_rows_note_position(&p->rows, *(struct position *)g_tree_node_key(at));
+        return messages_put(p->home, messages);
+}
+
 errint_t pruning_end(struct history *h, struct pruning *p) {
         errint_t r = segments_exist(p->home, &p->meta.has_segments);
 
+        if (r == 0)
+                r = messages_prune(&p->rows, &p->meta, p->has_forgotten);
         if (r == 0)
                 r = history_db_put_usage(p->home, &p->meta, &p->usage);
         if (r == 0)

@@ -389,6 +389,31 @@ bool history_view_has_several(struct history_view *v, struct position pos) {
                          position_cmp(previous.version.at.pos, pos) == 0);
 }
 
+static gboolean copy_message(gpointer pos, gpointer text, gpointer messages) {
+        history_messages_add(messages, *(struct position *)pos, text);
+        return FALSE;
+}
+
+errint_t history_view_messages(struct history_view *v, struct position after, GTree **ret) {
+        g_autoptr(GTree) messages = history_messages_new();
+        struct history *h = v->history;
+
+        HOLD_AS(home, h->config.home_lock);
+        if (!h->unowned) {
+                const errint_t r = messages_get(h->config.home, after, messages);
+                if (r < 0)
+                        return noting_damage(h, r);
+        }
+        HOLD(&h->lock);
+        for (guint i = 0; i < h->batches->len; i++) {
+                const struct batch *b = h->batches->pdata[i];
+                if (b->messages)
+                        g_tree_foreach(b->messages, copy_message, messages);
+        }
+        *ret = g_steal_pointer(&messages);
+        return 0;
+}
+
 errint_t history_view_position(struct history_view *v, const struct history_moment *m,
                                struct position *ret) {
         struct history_mark found = v->span.begin;

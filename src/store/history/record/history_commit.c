@@ -263,10 +263,13 @@ static errint_t put_batch(struct pruning *p, struct batch *b, uint64_t versions_
         r = r < 0 ? r : contents_flush(p);
         if (r == 0 && b->move)
                 r = put_move(p, b->move, versions_max);
+        if (r == 0)
+                r = prune_put_messages(p, b->messages);
         history_span_add(&p->meta.span, b);
         if (r < 0 || !b->forget[0])
                 return r;
         failpoint_pause("history.forget");
+        p->has_forgotten = true;
         r = contents_forget(p, b->forget);
         return r < 0 ? r : prune_forget(p, b->forget);
 }

@@ -1,6 +1,7 @@
 /* history_record.c: turns operations and takeovers into pending versions. See history.c. */
 #include "history_record.h"
 #include "history/prune/history_patches.h"
+#include "history_announced.h"
 #include "history_saves.h"
 
 #include "base/log.h"
@@ -293,6 +294,13 @@ static void take_settings(struct history *h, const struct settings *next) {
 
 /* --- operations */
 
+static void add_message(struct batch *b, struct position pos, const char *text) {
+        if (!b->messages)
+                b->messages = history_messages_new();
+        history_messages_add(b->messages, pos, text);
+        b->memory += sizeof(pos) + strlen(text) + 4 * ALLOCATION;
+}
+
 void history_record_begin(struct history *h, const struct store_record *r,
                           struct moved_paths **moved, bool checkpoints_fail) {
         if (!h)
@@ -308,6 +316,7 @@ void history_record_begin(struct history *h, const struct store_record *r,
         const char *continued = NULL;
         h->memory_before = b->memory;
         v.step_back = saves_step(h->saves, r->op, pos, &r->changes->versions, &continued);
+        const char *message = announced_step(h->announced, r->op);
         if (r->changes->versions.n == 0)
                 return;
         if (checkpoints_fail && history_backlog_locked(h).full) {
@@ -318,6 +327,8 @@ void history_record_begin(struct history *h, const struct store_record *r,
         if (h->fresh && timestamp_cmp(v.at.time, b->begin.time) < 0)
                 b->begin.time = v.at.time; /* replayed: the history began in an earlier run */
         h->fresh = false;
+        if (message)
+                add_message(b, pos, message);
         const struct version_item *target = temporary_fold(h, &r->changes->versions, &v);
         if (target)
                 add(h, target, v);

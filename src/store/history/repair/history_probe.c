@@ -1,5 +1,6 @@
 /* history_probe.c: see history_probe.h. */
 #include "history_probe.h"
+#include "history/history_messages.h"
 
 #include "history/history_db.h"
 #include "history/history_segments.h"
@@ -112,6 +113,12 @@ static bool usage_is_sound(struct probe *p, const struct history_raw_row *row) {
         return history_usage_is_sound(row->number, row->value, row->len);
 }
 
+static bool message_is_sound(struct probe *, const struct history_raw_row *row) {
+        const enum message_row state = message_row_decode(row, nullptr);
+
+        return state == MESSAGE_SOUND || state == MESSAGE_UNKNOWN;
+}
+
 static void see_row(void *probe, const struct history_raw_row *row) {
         struct probe *p = probe;
 
@@ -142,5 +149,7 @@ bool history_probe(struct home *home, history_place_fn see_place, void *ctx) {
                 table_is_sound(p, home, "history_timeline", timeline_is_sound)) &&
                (!history_db_has_usage(home) ||
                 table_is_sound(p, home, "history_usage", usage_is_sound)) &&
+               (!messages_have_table(home) ||
+                table_is_sound(p, home, MESSAGES_TABLE, message_is_sound)) &&
                p->refs >= meta.count && p->named == 0 && p->placed == 0 && p->indexed == 0;
 }

@@ -124,6 +124,8 @@ errint_t history_put_scan(struct history *h, const struct history_scan *scan, st
         errint_t r = history_db_create(home);
         if (r == 0)
                 r = put_all(p, scan);
+        if (r == 0)
+                r = prune_put_messages(p, scan->messages);
         if (r == 0 && h->stored_timeline)
                 r = history_db_put_timeline(home, p->meta.span.end.pos, h->stored_timeline);
         free_unused_extents(scan, p->freed);

@@ -1,5 +1,6 @@
 /* history_scan.c: see history_scan.h. */
 #include "history_scan.h"
+#include "history/history_messages.h"
 #include "history/history_segments.h"
 #include "history_probe.h"
 
@@ -244,6 +245,15 @@ static void see_usage(struct history_scanner *s, const struct history_raw_row *r
                 FAULT(s, "the record of its usage is damaged, but can be rebuilt");
 }
 
+static void see_message(struct history_scanner *s, const struct history_raw_row *row) {
+        const enum message_row state = message_row_decode(row, s->scan->messages);
+
+        if (state == MESSAGE_DAMAGED)
+                FAULT(s, "the message of a change is damaged");
+        else if (state == MESSAGE_CORRECTED || !row->well_typed)
+                FAULT(s, "the message of a change is damaged, but can be corrected");
+}
+
 /* --- tables */
 
 struct pass {
@@ -379,6 +389,7 @@ errint_t history_scan(struct home *home, const struct history_scan_ops *ops,
         scan->blocks = g_ptr_array_new_with_free_func(free);
         scan->versions = g_array_new(FALSE, FALSE, sizeof(struct scanned_version));
         scan->places = g_hash_table_new_full(g_int64_hash, g_int64_equal, NULL, place_free);
+        scan->messages = history_messages_new();
         s->scan = scan;
         s->ops = ops;
         s->index = index;
@@ -393,6 +404,8 @@ errint_t history_scan(struct home *home, const struct history_scan_ops *ops,
                         read_table(s, home, "history_timeline", see_timeline);
                 if (history_db_has_usage(home))
                         read_table(s, home, "history_usage", see_usage);
+                if (messages_have_table(home))
+                        read_table(s, home, MESSAGES_TABLE, see_message);
         }
         if (s->error < 0)
                 return s->error;
@@ -416,6 +429,7 @@ void history_scan_free(struct history_scan *s) {
         g_ptr_array_unref(s->blocks);
         g_array_unref(s->versions);
         g_hash_table_destroy(s->places);
+        g_tree_unref(s->messages);
         free(s);
 }
 

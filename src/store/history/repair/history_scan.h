@@ -10,6 +10,7 @@
  *   in the records of a block  the versions in that block, which are compressed together
  *   in an inline content       that content; in a block without checks, the whole block
  *   in a block of extents      the contents that it names
+ *   in a message               that message
  *   in history_contents        nothing: it is an index
  *   in history_usage           nothing: it is counted again
  *   in history_timeline        how old the versions are, and what is known about clocks
@@ -55,6 +56,7 @@ struct history_scan {
         GPtrArray *blocks;  /* struct scanned_block, by key */
         GArray *versions;   /* struct scanned_version, by id */
         GHashTable *places; /* id -> struct scanned_place */
+        GTree *messages;    /* as history_messages_new makes it */
         uint64_t faults;    /* 0: the tables are sound */
 };
 

@@ -144,6 +144,10 @@ struct history_merged {
 };
 errint_t history_merged_above(struct history *h, const char *path, struct history_merged *ret);
 
+/* The messages of changes (core/txn_message.h): a tree of struct position -> text. It copies both. */
+GTree *history_messages_new(void);
+void history_messages_add(GTree *messages, struct position pos, const char *text);
+
 /* Of a store from store_open_sqlite; NULL unless store_config.history was set. */
 struct history *store_history(struct store *s);
 
@@ -189,6 +193,8 @@ const struct timeline *history_view_timeline(const struct history_view *v);
 struct history_mark history_view_back(struct history_view *v, uint64_t count);
 /* Whether the operation at that position is known to have several versions, of any paths. */
 bool history_view_has_several(struct history_view *v, struct position pos);
+/* At least the messages after that position, of any paths. Unref the tree. */
+errint_t history_view_messages(struct history_view *v, struct position after, GTree **ret);
 /* Of the last version of any path that the moment includes; at least the span's beginning. */
 errint_t history_view_position(struct history_view *v, const struct history_moment *m,
                                struct position *ret);

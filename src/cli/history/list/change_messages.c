@@ -1,0 +1,80 @@
+/* change_messages.c: see change_messages.h. */
+#include "change_messages.h"
+
+#include "core/txn_message.h"
+
+static void take_message(void *messages, enum history_item kind, const char *, struct dec *d) {
+        const struct history_mark at = history_mark_decode(d);
+        g_autofree char *text = dec_text(d, TXN_MESSAGE_MAX);
+
+        if (kind != HISTORY_MESSAGE)
+                dec_fail(d);
+        if (d->err == 0)
+                history_messages_add(messages, at.pos, text);
+}
+
+static bool has_other_version(const struct cli *cli) {
+        json_auto_t *status =
+                cli_ask_quietly(cli, cli->timeout_ms, 1, (const char *const[]){"status"});
+
+        return status && strcmp(cli_text(status, "version"), COTERIE_VERSION) != 0;
+}
+
+static int ask_messages(const struct recent *r, GTree *messages) {
+        struct session *s = r->listing.session;
+        /* The listing began there, so the daemon knows that position. */
+        const char *since = r->listed_since.seq != 0 ? POSITION_WORD(r->listed_since) : "";
+        const char *const words[] = {"messages", s->path, since};
+
+        s->aside = s->quiet = true;
+        int exit = session_ask(s, words, ARRAY_LEN(words), false, take_message, messages);
+        s->quiet = false;
+        /* A daemon of 0.10.0 has no messages. Otherwise, asking again prints the reason. */
+        if (exit != 0 && has_other_version(s->cli))
+                exit = 0;
+        else if (exit != 0)
+                exit = session_ask(s, words, ARRAY_LEN(words), false, take_message, messages);
+        s->aside = false;
+        return exit;
+}
+
+int change_messages_fetch(const struct recent *r, GHashTable **ret) {
+        g_autoptr(GTree) messages = history_messages_new();
+        g_autoptr(GHashTable) previous = g_hash_table_new(nullptr, nullptr); /* by change */
+        const int exit = r->changes->len > 0 ? ask_messages(r, messages) : 0;
+
+        if (exit != 0)
+                return exit;
+        GHashTable *texts = g_hash_table_new_full(nullptr, nullptr, nullptr, g_free);
+        for (guint i = 0; i < r->rows->len; i++) {
+                const struct row *row = r->rows->pdata[i];
+                struct user_change *c = g_hash_table_lookup(r->grouping.owners, row);
+                char *text = g_tree_lookup(messages, &row->version.at.pos);
+                if (!c || !text || g_strcmp0(g_hash_table_lookup(previous, c), text) == 0)
+                        continue;
+                const char *earlier = g_hash_table_lookup(texts, c);
+                g_hash_table_insert(previous, c, text);
+                g_hash_table_insert(texts, c,
+                                    earlier ? g_strjoin("\n", earlier, text, nullptr)
+                                            : g_strdup(text));
+        }
+        *ret = texts;
+        return 0;
+}
+
+/* Every line has the label, so that none can pass for a path or another change. */
+void change_messages_print(const char *text, FILE *out) {
+        g_auto(GStrv) lines = g_strsplit(text ?: "", "\n", -1);
+
+        for (char **line = lines; *line; line++) {
+                cleanup_free char *shown = cli_shown(*line);
+                (void)fprintf(out, "    message:%s%s\n", **line ? " " : "", shown);
+        }
+}
+
+json_t *change_messages_json(const char *text) {
+        if (!text)
+                return json_null();
+        g_autofree char *valid = g_utf8_make_valid(text, -1);
+        return json_string(valid);
+}
