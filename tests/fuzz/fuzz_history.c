@@ -5,6 +5,7 @@
  * halves gives the first from the second; a flipped bit in a block is corrected. */
 #include "history/grant_starts.h"
 #include "history/history_format.h"
+#include "history/history_messages.h"
 #include "history/history_usage.h"
 #include "history/prune/history_patches.h"
 
@@ -129,6 +130,22 @@ static void check_grant_starts(const uint8_t *data, size_t size) {
         POST(grant_starts_decode(e.data, e.len, end, &again) == 0);
 }
 
+static void check_message(const uint8_t *data, size_t size) {
+        g_autoptr(GTree) messages = history_messages_new();
+        uint8_t key[MESSAGE_KEY_BYTES] = {};
+        CLEANUP(enc_done) struct enc e;
+
+        enc_init(&e, HISTORY_VALUE_MAX);
+        sealed(&e, crc32c(0, key, sizeof(key)), data, size);
+        const struct history_raw_row row = {key, e.data, sizeof(key), e.len};
+        if (message_row_decode(&row, messages) != MESSAGE_SOUND)
+                return;
+        enc_reset(&e);
+        message_row_encode((struct position){}, g_tree_lookup(messages, &(struct position){}), key,
+                           &e);
+        POST(e.len == 4 + size && memcmp(e.data + 4, data, size) == 0);
+}
+
 static void check_labels(const uint8_t *data, size_t size) {
         CLEANUP(history_block_done) struct history_block block = {0};
         CLEANUP(enc_done) struct enc e;
@@ -189,6 +206,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
         check_timeline(data, size);
         check_usage(data, size);
         check_grant_starts(data, size);
+        check_message(data, size);
         check_labels(data, size);
         check_patches(data, size);
         check_join(data, size);

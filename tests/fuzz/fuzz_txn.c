@@ -4,7 +4,9 @@
  * Checked: what is accepted passes through an operation's head unchanged; it changes everything or
  * nothing; its steps cover its change set; the tree keeps its invariants. */
 #include "core/discarded.h"
-#include "core/txn.h"
+#include "core/txn_message.h"
+
+#include <glib.h>
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
@@ -35,6 +37,8 @@ static void apply(struct tree *t, const struct op *op, uint64_t seq) {
              0);
         POST(!scratch && back.txn.table_len == op->txn.table_len &&
              memcmp(back.txn.table, op->txn.table, op->txn.table_len) == 0);
+        g_autofree char *message = txn_message(&back);
+        POST(!message || (message[0] && strlen(message) <= TXN_MESSAGE_MAX));
         errint_t listed = txn_list_wanted(t, &back, wanted);
         POST(tree_apply(t, &back, seq, &changes, &result) == 0);
         POST(result.error < 0 ? changes.n == 0 : listed == 0 && changes.n_steps == result.offset);

@@ -52,6 +52,26 @@ def the_owner_deploys_and_undoes(t):
 
 
 @test
+def a_message_is_shown_to_those_who_see_its_change(t):
+    s = Site(t)
+    s.root('mkdir -p sites/shop; coterie put sites/shop/old -m "before the grant"')
+    s.grant()
+    s.root('coterie put private -m elsewhere')
+    s.job('mkdir ~/v1; touch ~/v1/index; coterie apply ~/v1 --to sites/shop -m "commit 1"')
+    deployed = s.now()
+    s.job('mv sites/shop/index sites/shop/moved')
+    s.job(f'coterie revert sites/shop --to {deployed} -m "moved back"')
+    s.job('coterie put private -m refused', 1)
+    s.root('echo 1 | coterie put sites/shop/index -m "by root"')
+    eq(re.findall('message: (.*)', s.user('coterie changes sites/shop')),
+       ['by root', 'moved back', 'commit 1'])
+    status, page = s.ask('history', 'messages', '/', '', '')
+    eq((status, re.findall(b'commit 1|elsewhere|before the grant', page)), (0, [b'commit 1']))
+    assert 'commit 1' not in s.user('coterie log; cat .coterie/log')
+    assert 'message: commit 1' in s.root('coterie changes')
+
+
+@test
 def a_refusal_names_a_rule_that_works(t):
     s = Site(t)
     s.root("mkdir -p 'sites/my $shop*' sites/other")

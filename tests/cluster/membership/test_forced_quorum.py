@@ -1,10 +1,15 @@
 """The commands see a forced quorum even if the status names another weakness first."""
+import re
 import shlex
 
 from cluster import Layout, on
 from harness import eq, test
+from upgrades import daemon_log
 
 SSH = shlex.join(['sh', '-c', """read -r request && echo '{"reply": 1, "problem": "lost"}'"""])
+DEEDS = ['forced a quorum without node 2, node 3',
+         'changed the members in corosync.conf: they are now node 1, node 3',
+         'changed the members in corosync.conf: removed node 3']
 
 
 def flags(c):
@@ -33,3 +38,6 @@ def lost_nodes_are_removed_one_by_one(c):
         c.write(1, f'after-{node}', 'written')
     eq('was not retired: lost' in done.stderr, True, done.stderr)
     eq((flags(c), c.read(1, 'data')), ((False, False), 'value'))
+    for log in c.coterie(1, 'log').stdout, daemon_log(c, 1):
+        deeds = re.findall(r'audit: .*root \(uid 0\), pid \d+: (.*)', log)
+        eq([re.sub(r' \(.*?\)', '', deed) for deed in deeds], DEEDS)

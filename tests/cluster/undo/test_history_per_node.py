@@ -10,6 +10,7 @@ from pathlib import Path
 from harness import eq, test
 from saving import save
 from terminals import run_on_terminal
+from upgrades import daemon_log
 from versions import changes, listing, position, refused, state, undo_last
 from workload import difference
 
@@ -34,6 +35,21 @@ def while_3_is_away(c, change):
     c.boot(3)
     c.wait_primary(ALL, 60, 3)
     return result
+
+
+@test(timeout=240)
+def every_node_shows_a_message_and_an_audit_line(c):
+    c.coterie(3, 'stop')
+    c.wait_primary((1, 2), 60, 2)
+    c.coterie(1, 'put', '/mnt/explained', '-m', 'commit 4f2a')
+    c.coterie(2, 'rule', 'add', 'audited', 'plain', '/private')
+    c.coterie(2, 'rule', 'remove', 'audited')
+    c.boot(3)
+    c.wait_primary(ALL, 60, 3)
+    for node in ALL:
+        assert 'message: commit 4f2a' in c.coterie(node, 'changes', '/mnt/explained').stdout
+        eq(c.coterie(node, 'log').stdout.count('the rule audited'), 2)
+    eq([daemon_log(c, node).count('the rule audited') for node in ALL], [0, 2, 0])
 
 
 @test(timeout=240)

@@ -3,7 +3,7 @@
 
 #include "core/discarded.h"
 #include "core/feature.h"
-#include "core/txn.h"
+#include "core/txn_message.h"
 
 #include <glib.h>
 
@@ -197,6 +197,28 @@ START_TEST(access_times_need_feature_level_3) {
 }
 END_TEST
 
+START_TEST(only_the_exact_spelling_is_a_message) {
+        static const char *const others[] = {"", "/6", "/6A", "/00", "/6100", "/61/62", "/zz"};
+        g_autofree char *longest = g_strnfill(TXN_MESSAGE_MAX, '\xff');
+        char path[LIMIT_PATH];
+        struct txn_entry e = txn_message_entry("a/\n", path);
+
+        ck_assert_str_eq(e.path, "/.coterie-message-1/612f0a");
+        ck_assert(txn_is_message(&e));
+        e.action = TXN_DELETE;
+        ck_assert(!txn_is_message(&e));
+        for (size_t i = 0; i < ARRAY_LEN(others); i++) {
+                g_autofree char *other = g_strconcat(TXN_MESSAGE_PREFIX, others[i], nullptr);
+                ck_assert(!txn_is_message(&(struct txn_entry){.path = other}));
+        }
+        e = txn_message_entry(longest, path);
+        must(add_file("/.a", "x", 1, 0) == 0 && txn_builder_add(&b, &e) == 0);
+        const struct op op = finish();
+        g_autofree char *read = txn_message(&op);
+        ck_assert_str_eq(read, longest);
+}
+END_TEST
+
 static Suite *suite_txn(void) {
         Suite *s = suite_create("txn");
         TCase *c = tcase_create("txn");
@@ -212,6 +234,7 @@ static Suite *suite_txn(void) {
         tcase_add_test(c, the_golden_transaction_applies);
         tcase_add_test(c, revoking_needs_feature_level_4);
         tcase_add_test(c, access_times_need_feature_level_3);
+        tcase_add_test(c, only_the_exact_spelling_is_a_message);
         suite_add_tcase(s, c);
         return s;
 }

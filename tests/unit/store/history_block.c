@@ -3,6 +3,7 @@
 #include "core/conflict_record.h"
 #include "history/grant_starts.h"
 #include "history/history_format.h"
+#include "history/history_messages.h"
 #include "history/prune/history_gaps.h"
 #include "unit.h"
 
@@ -116,6 +117,17 @@ START_TEST(saves_have_the_bytes_of_the_golden_file) {
                 history_record_decode(e.data + entry_len, e.len - entry_len, NULL, 0, &v, &place),
                 0);
         ck_assert(place.borrows && v.step_back == 300);
+}
+END_TEST
+
+START_TEST(a_message_has_the_bytes_of_the_golden_file) {
+        CLEANUP(enc_done) struct enc value;
+        uint8_t key[MESSAGE_KEY_BYTES];
+
+        enc_init(&value, HISTORY_VALUE_MAX);
+        message_row_encode((struct position){3, 1042}, "commit 4f2a", key, &value);
+        enc_raw(&value, key, sizeof(key));
+        assert_golden(&value, unit_data("history/message-1.hex"));
 }
 END_TEST
 
@@ -287,6 +299,7 @@ static Suite *history_block_suite(void) {
                 authors_have_the_bytes_of_the_golden_file,
                 the_bytes_are_those_of_the_golden_file,
                 saves_have_the_bytes_of_the_golden_file,
+                a_message_has_the_bytes_of_the_golden_file,
                 a_gap_has_the_bytes_of_the_golden_file,
                 labels_have_the_bytes_of_the_golden_file,
                 random_labels_come_back,
