@@ -225,7 +225,7 @@ def who_set_it(t):
                 done = d.coterie('set', '%s=%s' % (s['name'], bad), check=False)
                 eq((done.returncode, str(s['min']) in done.stderr, str(s['max']) in done.stderr), (2, True, True), done.stderr)
     d.coterie('set', 'file_size_max=32M')
-    set_at = d.status()['sequence']
+    set_at = d.status()['sequence'] - 1  # its line in the cluster log follows
     changed = json.loads(d.coterie('get', 'file_size_max', '--json').stdout)[0]['changed']
     eq((changed['node'], changed['name'], changed['uid'], changed['program'], changed['sequence']), (1, name, 0, 'coterie', set_at))
     eq(bool(re.fullmatch(r'\d{4}-\d\d-\d\dT\d\d:\d\d:\d\dZ', changed['time'])), True)

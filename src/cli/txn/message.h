@@ -5,8 +5,7 @@
 #include "cli.h"
 
 #define OPTION_MESSAGE                                                                             \
-        OPTION("-m TEXT", "say why, in up to 1024 bytes, for coterie changes; may be repeated",    \
-               .alias = "--message")
+        OPTION("--message TEXT", "say why, for coterie changes; may be repeated", .alias = "-m")
 
 /* Sets cli->message if the command has the option and it was given; g_free that. Returns an exit
  * status, after printing one line if it is not 0. */

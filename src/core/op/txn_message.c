@@ -2,10 +2,11 @@
 #include "core/txn_message.h"
 
 #include <glib.h>
-#include <stdio.h>
 
 #define PREFIX         TXN_MESSAGE_PREFIX
 #define BYTES_PER_NAME 127u
+
+static const char DIGITS[] = "0123456789abcdef";
 
 static_assert(2 * BYTES_PER_NAME <= LIMIT_NAME, "a part of the text is a valid name");
 static_assert(sizeof(PREFIX) + 3 * TXN_MESSAGE_MAX <= LIMIT_PATH, "the text fits a path");
@@ -18,9 +19,15 @@ struct txn_entry txn_message_entry(const char *text, char buffer[LIMIT_PATH]) {
         for (size_t i = 0; i < len; i++) {
                 if (i % BYTES_PER_NAME == 0)
                         *end++ = '/';
-                end += snprintf(end, sizeof("00"), "%02x", (unsigned char)text[i]);
+                *end++ = DIGITS[(unsigned char)text[i] / 16];
+                *end++ = DIGITS[(unsigned char)text[i] % 16];
         }
+        *end = '\0';
         return (struct txn_entry){.path = buffer, .action = TXN_CHECK, .condition = TXN_IF_ANY};
+}
+
+static int digit_value(char digit) {
+        return (int)(strchr(DIGITS, digit) - DIGITS);
 }
 
 /* NULL unless the entry is exactly what txn_message_entry makes. */
@@ -35,9 +42,9 @@ static char *text_of(const struct txn_entry *e) {
         for (const char *at = e->path + strlen(PREFIX); *at && len < TXN_MESSAGE_MAX; at += 2) {
                 if (*at == '/')
                         at++;
-                if (!g_ascii_isxdigit(at[0]) || !g_ascii_isxdigit(at[1]))
+                if (strspn(at, DIGITS) < 2)
                         return nullptr;
-                text[len++] = (char)(16 * g_ascii_xdigit_value(at[0]) + g_ascii_xdigit_value(at[1]));
+                text[len++] = (char)(16 * digit_value(at[0]) + digit_value(at[1]));
         }
         if (!text[0] || strcmp(txn_message_entry(text, again).path, e->path) != 0)
                 return nullptr;

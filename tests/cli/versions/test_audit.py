@@ -13,6 +13,8 @@ from logins import LOGIN, LOGIN_UID
 
 group_options(__name__, labels=['asan-nightly'])
 
+PATHS_PER_TRANSACTION = 16384
+
 
 def job(d, script, status=0):
     env = {**os.environ, 'PATH': f'{BIN}:{os.environ["PATH"]}', 'COTERIE_RUN_DIR': str(d.run_dir),
@@ -101,7 +103,8 @@ def each_command_leaves_its_message(t):
     job(d, 'mkdir $BASE/src; touch $BASE/src/{.a,z}; coterie apply $BASE/src --to app -m "commit 1"')
     applied = now(d)
     job(d, 'echo 1 | coterie put app/z -m one --message two')
-    job(d, f'coterie undo app --yes --change {now(d)} -m undone')
+    done = d.coterie('undo', d.mnt / 'app', '--yes', '--change', now(d), '-mundone', '--json')
+    eq(json.loads(done.stdout)['undone']['message'], 'one\ntwo')
     job(d, 'mv app/z app/y')
     job(d, f'coterie revert app --to {applied} -m "only a rename"')
     job(d, 'coterie put a -m first; coterie put b; coterie put c -m second')
@@ -119,6 +122,22 @@ def each_command_leaves_its_message(t):
         end()
         d.start()
         eq(messages(d), wanted)
+
+
+@test
+def each_of_several_transactions_has_the_message(t):
+    d = t.daemon()
+    (d.base / 'src').mkdir()
+    for n in range(PATHS_PER_TRANSACTION + 1):
+        (d.base / f'src/{n:05}').touch()
+    d.coterie('apply', d.base / 'src', '--to', d.mnt, '--exclude', '0000[01]')
+    job(d, 'touch 00000 00001')
+    full = now(d)
+    job(d, 'find . -type f -delete')
+    assert 'using 2' in job(d, f'coterie revert . --to {full} -m "all of them"')
+    for name in '00000', f'{PATHS_PER_TRANSACTION}':
+        eq(messages(d, d.mnt / name, '-n', 1), ['all of them'])
+    eq(messages(d, '-n', 1), ['all of them'])
 
 
 @test

@@ -26,9 +26,10 @@ static int ask_messages(const struct recent *r, GTree *messages) {
         const char *since = r->listed_since.seq != 0 ? POSITION_WORD(r->listed_since) : "";
         const char *const words[] = {"messages", s->path, since};
 
+        const bool quiet = s->quiet;
         s->aside = s->quiet = true;
         int exit = session_ask(s, words, ARRAY_LEN(words), false, take_message, messages);
-        s->quiet = false;
+        s->quiet = quiet;
         /* A daemon of 0.10.0 has no messages. Otherwise, asking again prints the reason. */
         if (exit != 0 && has_other_version(s->cli))
                 exit = 0;
@@ -70,11 +71,4 @@ void change_messages_print(const char *text, FILE *out) {
                 cleanup_free char *shown = cli_shown(*line);
                 (void)fprintf(out, "    message:%s%s\n", **line ? " " : "", shown);
         }
-}
-
-json_t *change_messages_json(const char *text) {
-        if (!text)
-                return json_null();
-        g_autofree char *valid = g_utf8_make_valid(text, -1);
-        return json_string(valid);
 }

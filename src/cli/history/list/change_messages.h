@@ -9,4 +9,3 @@
 int change_messages_fetch(const struct recent *r, GHashTable **ret);
 /* Indented, and with all escaped that a terminal would act on. `text` may be NULL. */
 void change_messages_print(const char *text, FILE *out);
-json_t *change_messages_json(const char *text); /* likewise; null for none */

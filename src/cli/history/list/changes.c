@@ -86,10 +86,10 @@ static json_t *change_json(const struct recent *r, const struct user_change *c,
                            const char *message) {
         unsigned hidden = 0;
         g_autoptr(GList) rows = shown_rows(r, c, &hidden);
-        json_t *o = list_change_json_of(c, rows);
+        json_t *o = list_change_json(c, rows, message);
 
-        (void)json_object_set_new(o, "message", change_messages_json(message));
-        (void)json_object_set_new(o, "excluded", json_integer(hidden));
+        if (r->exclude)
+                (void)json_object_set_new(o, "excluded", json_integer(hidden));
         return o;
 }
 

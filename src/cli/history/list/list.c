@@ -215,13 +215,7 @@ GList *list_change_rows(const struct user_change *c) {
         return g_list_sort(g_hash_table_get_values(c->paths), rows_by_path);
 }
 
-json_t *list_change_json(const struct user_change *c) {
-        g_autoptr(GList) rows = list_change_rows(c);
-
-        return list_change_json_of(c, rows);
-}
-
-json_t *list_change_json_of(const struct user_change *c, const GList *rows) {
+json_t *list_change_json(const struct user_change *c, const GList *rows, const char *message) {
         static const char *const of_path[] = {"path",    "path_hex", "change",
                                               "changed", "other",    "other_hex"};
         json_t *o = version_json(c->last), *paths = json_array();
@@ -231,6 +225,8 @@ json_t *list_change_json_of(const struct user_change *c, const GList *rows) {
         for (const GList *l = rows; l; l = l->next)
                 (void)json_array_append_new(paths, version_json(l->data));
         set(o, "before", position_json(c->before));
+        g_autofree char *valid = message ? g_utf8_make_valid(message, -1) : nullptr;
+        set(o, "message", valid ? json_string(valid) : json_null());
         set(o, "paths", paths);
         return o;
 }

@@ -4,8 +4,8 @@
 
 #include "history/grouping.h"
 
-json_t *list_change_json(const struct user_change *c); /* with the keys of `history --json` */
-json_t *list_change_json_of(const struct user_change *c, const GList *rows); /* only those paths */
+/* With the keys of `history --json`, and the paths of these rows. `message` may be NULL. */
+json_t *list_change_json(const struct user_change *c, const GList *rows, const char *message);
 /* The session's path, from that position to the present; NULL if the daemon does not answer. */
 json_t *list_range_json(const struct session *s, struct position from);
 GList *list_change_rows(const struct user_change *c); /* one per path, sorted; g_list_free it */

@@ -5,6 +5,7 @@
 #include "confirm.h"
 #include "doubts.h"
 #include "history/grouper.h"
+#include "history/list/change_messages.h"
 #include "history/list/list.h"
 #include "history/list/recent.h"
 #include "history/list/show.h"
@@ -336,6 +337,16 @@ static int judge_alone(const struct recent *r, struct user_change *c, struct pos
         return exit;
 }
 
+/* A message that cannot be read is no reason to refuse the undo. */
+static json_t *undone_json(const struct recent *r, const struct user_change *c) {
+        g_autoptr(GList) rows = list_change_rows(c);
+        g_autoptr(GHashTable) messages = nullptr;
+
+        if (change_messages_fetch(r, &messages) != 0)
+                return list_change_json(c, rows, nullptr);
+        return list_change_json(c, rows, g_hash_table_lookup(messages, c));
+}
+
 static int undo_change(struct recent *r, const char *choice, struct position first,
                        struct revert_request request) {
         struct session *s = r->listing.session;
@@ -370,7 +381,7 @@ static int undo_change(struct recent *r, const char *choice, struct position fir
         if (exit != 0)
                 return exit;
         if (request.report)
-                (void)json_object_set_new(request.report, "undone", list_change_json(c));
+                (void)json_object_set_new(request.report, "undone", undone_json(r, c));
         (void)recent_widen(r, c); /* only the change's paths are reverted in any case */
         show_content(s, &request);
         describe(r, c, adjoining, menu != NULL);
