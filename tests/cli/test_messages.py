@@ -244,7 +244,8 @@ def who_set_it(t):
     d.stop()
     r = t.daemon('r', db=t.dir / 'restored/tree.db')
     eq(json.loads(r.coterie('get', 'file_size_max', '--json').stdout)[0]['changed'], changed)
-    eq(texts(r), ['in the backup as well'])
+    eq([text.rpartition(': ')[2] for text in texts(r)],
+       ['changed the setting file_size_max from 16777216 to 33554432', 'in the backup as well'])
 
 
 @test

@@ -66,7 +66,8 @@ char *audit_text_rule(const struct op *op) {
 
 char *audit_text_setting(const struct op *op, const struct settings *before,
                          const struct settings *after) {
-        const struct setting_info *info = settings_find(op->setting.name.text, op->setting.name.len);
+        const struct setting_info *info =
+                settings_find(op->setting.name.text, op->setting.name.len);
 
         if (!info || strcmp(info->name, FEATURE_LEVEL_NAME) == 0) /* that rises by itself */
                 return nullptr;

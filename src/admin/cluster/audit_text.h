@@ -18,4 +18,5 @@ char *audit_text_node_setting(const char *name, const char *before, const char *
 
 /* The nodes of a corosync.conf, each as "node 2 (two)". NULL: it is malformed, or has none. */
 GPtrArray *audit_text_nodes(const struct blob *conf);
-char *audit_text_members(const GPtrArray *before, const GPtrArray *after); /* `before` may be NULL */
+char *audit_text_members(const GPtrArray *before,
+                         const GPtrArray *after); /* `before` may be NULL */

@@ -206,7 +206,7 @@ static bool continues_time(const char *value, const char *word) {
 /* Takes the option at **at with its value, and leaves *at on the last word that it used. */
 static char *take_option(struct arguments *a, char ***at) {
         const struct cli_option *letter = find_own(a, (char[]){'-', (**at)[1], '\0'});
-        const bool attached = letter && letter->spec[2] == ' ' && !names(**at, letter);
+        const bool attached = letter && strchr(letter->spec, ' ') && !names(**at, letter);
         const struct cli_option *own = attached ? letter : find_own(a, **at);
         const struct cli_option *o = own ?: find_global(a, **at);
         const char *joined = attached ? **at + 1 : strchr(**at, '='); /* the value follows it */

@@ -2,8 +2,8 @@
  *
  * Apply trusts a transaction as it trusts root. So all that the kernel would refuse to the user on
  * the mount is refused here, before anything is said about a path's state. */
-#include "op/txn_plan.h"
 #include "core/txn_message.h"
+#include "op/txn_plan.h"
 #include "rule_grant.h"
 
 #include "base/acl.h"

@@ -15,7 +15,8 @@
 #define PATHS_SHOWN 10u /* of one change, on a terminal */
 
 /* The rows of the change that --exclude leaves; *ret_hidden counts the others. */
-static GList *shown_rows(const struct recent *r, const struct user_change *c, unsigned *ret_hidden) {
+static GList *shown_rows(const struct recent *r, const struct user_change *c,
+                         unsigned *ret_hidden) {
         g_autoptr(GList) all = list_change_rows(c);
         GList *shown = nullptr;
 

@@ -14,7 +14,7 @@ struct recent {
         const struct position *at;
         struct position since;
         const struct position *ended_by; /* the whole change is no later */
-        const char *exclude; /* as history_exclude; a change of only such paths is not wanted */
+        const char *exclude;     /* as history_exclude; a change of only such paths is not wanted */
         bool own_job;            /* the job that this command is part of has made it */
         bool whole_jobs;         /* group the jobs that have called this command like all others */
         const struct row *apart; /* optional: each program of its job makes a change of its own */
@@ -24,9 +24,9 @@ struct recent {
         uint64_t node;           /* this one; 0: standalone */
         GPtrArray *rows; /* of that path, and of the other names in those changes' renames */
         struct grouping grouping;
-        GPtrArray *changes;   /* the last ones that concern the path, newest first */
+        GPtrArray *changes;           /* the last ones that concern the path, newest first */
         struct position listed_since; /* the listing begins after it; zeros: it has all */
-        struct position lost; /* as in the session */
+        struct position lost;         /* as in the session */
 };
 void recent_done(struct recent *r);
 

@@ -7,7 +7,7 @@
 
 #include "core/txn.h"
 
-#define TXN_MESSAGE_MAX 1024u /* bytes */
+#define TXN_MESSAGE_MAX    1024u /* bytes */
 #define TXN_MESSAGE_PREFIX "/.coterie-message-1"
 
 /* `text` has 1 to TXN_MESSAGE_MAX bytes. The entry's path points into `buffer`. */

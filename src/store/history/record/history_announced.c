@@ -77,7 +77,8 @@ const char *announced_step(struct announced *a, const struct op *op) {
         if (!found)
                 return nullptr;
         struct announcement *x = found->data;
-        if (op->time.sec < x->used_sec || (uint64_t)op->time.sec - (uint64_t)x->used_sec > PAUSE_MAX_S)
+        if (op->time.sec < x->used_sec ||
+            (uint64_t)op->time.sec - (uint64_t)x->used_sec > PAUSE_MAX_S)
                 return nullptr;
         x->used_sec = op->time.sec;
         return x->text;

@@ -144,7 +144,8 @@ struct history_merged {
 };
 errint_t history_merged_above(struct history *h, const char *path, struct history_merged *ret);
 
-/* The messages of changes (core/txn_message.h): a tree of struct position -> text. It copies both. */
+/* The messages of changes (core/txn_message.h): a tree of struct position -> text. It copies both.
+ */
 GTree *history_messages_new(void);
 void history_messages_add(GTree *messages, struct position pos, const char *text);
 
