@@ -251,8 +251,9 @@ static errint_t add_guarded(const struct delegation *d, const struct tree *t, st
         const struct inode *old = txn_path_inode(t, e.path);
         cleanup_free struct xattrs *labelled = nullptr;
 
-        if (txn_is_message(&e)) /* it needs no guard, as it has no effect on the tree */
-                return txn_builder_add(b, &e);
+        /* A message has no effect, but the entries after it count on a guard for the root. */
+        if (txn_is_message(&e))
+                return guard_way(t, TXN_MESSAGE_PREFIX, b, names) ?: txn_builder_add(b, &e);
         if (e.condition != TXN_IF_SHA256 && !txn_condition_holds(&e, old))
                 return refuse_for(&e, DELEGATION_CONDITION, ret);
         if (e.condition == TXN_IF_ANY && S_ISDIR(e.node.mode) && old && !inode_is_dir(old))

@@ -100,7 +100,8 @@ def excluded_paths_are_left_out(t):
 @test
 def each_command_leaves_its_message(t):
     d = t.daemon()
-    job(d, 'mkdir $BASE/src; touch $BASE/src/{.a,z}; coterie apply $BASE/src --to app -m "commit 1"')
+    job(d, 'mkdir $BASE/src; touch $BASE/src/{.a,z}')
+    job(d, 'coterie apply $BASE/src --to app -m "commit 1"')
     applied = now(d)
     job(d, 'echo 1 | coterie put app/z -m one --message two')
     done = d.coterie('undo', d.mnt / 'app', '--yes', '--change', now(d), '-mundone', '--json')

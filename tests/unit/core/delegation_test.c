@@ -4,6 +4,7 @@
 
 #include "base/acl.h"
 #include "core/delegation.h"
+#include "core/txn_message.h"
 
 #include <glib.h>
 
@@ -387,10 +388,38 @@ START_TEST(an_operation_that_changes_a_stamp_says_so) {
 }
 END_TEST
 
+START_TEST(a_message_leaves_the_root_guarded) {
+        CLEANUP(txn_builder_done) struct txn_builder asked, guarded;
+        struct delegation_refusal refusal;
+        struct txn_reader reader;
+        struct txn_entry e;
+        struct op op = {};
+        struct fixture f;
+        char path[LIMIT_PATH];
+
+        begin(&f, 0);
+        CLEANUP(delegation_freep) struct delegation *d = delegation_new(f.t, USER);
+        const struct txn_entry message = txn_message_entry("why", path);
+        g_autofree char *file = g_strconcat(delegation_grant(d, 0)->top, "/new", nullptr);
+        const struct txn_entry put = {.path = file, .action = TXN_PUT, .node.mode = S_IFREG};
+        txn_builder_init(&asked);
+        txn_builder_init(&guarded);
+        must(txn_builder_add(&asked, &message) == 0 && txn_builder_add(&asked, &put) == 0);
+        must(txn_builder_finish(&asked, &op) == 0);
+        must(delegation_admit(d, f.t, &op, &guarded, &refusal) == 0);
+        must(txn_builder_finish(&guarded, &op) == 0);
+        txn_reader_init(&reader, &op);
+        must(txn_next(&reader, &e) && strcmp(e.path, "/") == 0 && e.condition == TXN_IF_STATE);
+        must(txn_next(&reader, &e) && txn_is_message(&e));
+        fixture_done(&f);
+}
+END_TEST
+
 static Suite *suite_delegation(void) {
         const TTest *const tests[] = {a_transaction_does_only_what_ordinary_calls_could,
                                       the_oracle_catches_broken_variants,
                                       only_what_the_user_can_read_is_permitted,
+                                      a_message_leaves_the_root_guarded,
                                       an_operation_that_changes_a_stamp_says_so};
         return suite_of("delegation", tests, ARRAY_LEN(tests));
 }
