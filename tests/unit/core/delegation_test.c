@@ -416,11 +416,10 @@ START_TEST(a_message_leaves_the_root_guarded) {
 END_TEST
 
 static Suite *suite_delegation(void) {
-        const TTest *const tests[] = {a_transaction_does_only_what_ordinary_calls_could,
-                                      the_oracle_catches_broken_variants,
-                                      only_what_the_user_can_read_is_permitted,
-                                      a_message_leaves_the_root_guarded,
-                                      an_operation_that_changes_a_stamp_says_so};
+        const TTest *const tests[] = {
+                a_transaction_does_only_what_ordinary_calls_could,
+                the_oracle_catches_broken_variants, only_what_the_user_can_read_is_permitted,
+                a_message_leaves_the_root_guarded, an_operation_that_changes_a_stamp_says_so};
         return suite_of("delegation", tests, ARRAY_LEN(tests));
 }
 UNIT_SUITE(suite_delegation)
