@@ -2,6 +2,7 @@
  *
  * Apply trusts a transaction as it trusts root. So all that the kernel would refuse to the user on
  * the mount is refused here, before anything is said about a path's state. */
+#include "core/txn_message.h"
 #include "op/txn_plan.h"
 #include "rule_grant.h"
 
@@ -162,7 +163,7 @@ static errint_t judge_all(const struct delegation *d, const struct tree *t, cons
         struct txn_entry e;
 
         for (txn_reader_init(&reader, op); txn_next(&reader, &e);) {
-                if (is_bare_check(&e))
+                if (is_bare_check(&e) || txn_is_message(&e))
                         continue;
                 struct judgement j = delegation_judge(d, e.path);
                 if (j.verdict == DELEGATION_PERMITTED)
@@ -250,6 +251,9 @@ static errint_t add_guarded(const struct delegation *d, const struct tree *t, st
         const struct inode *old = txn_path_inode(t, e.path);
         cleanup_free struct xattrs *labelled = nullptr;
 
+        /* A message has no effect, but the entries after it count on a guard for the root. */
+        if (txn_is_message(&e))
+                return guard_way(t, TXN_MESSAGE_PREFIX, b, names) ?: txn_builder_add(b, &e);
         if (e.condition != TXN_IF_SHA256 && !txn_condition_holds(&e, old))
                 return refuse_for(&e, DELEGATION_CONDITION, ret);
         if (e.condition == TXN_IF_ANY && S_ISDIR(e.node.mode) && old && !inode_is_dir(old))
