@@ -1,4 +1,5 @@
 /* corosync_link.c: see corosync_link.h. CS_OK is 1: every code is compared with it by name. */
+#include "base/hold.h"
 #include "base/proc.h"
 #include "corosync_link.h"
 #include "base/env.h"
@@ -512,4 +513,14 @@ void link_read_info(const struct corosync_link *l, struct net_cluster_info *info
         info->config_version = l->config.config_version;
         info->token_ms = l->config.token_ms;
         info->consensus_ms = l->config.consensus_ms;
+}
+
+errint_t link_open_cfg(corosync_cfg_handle_t *ret) {
+        HOLD(&link_handles_lock);
+        return link_error_of(corosync_cfg_initialize(ret, &(corosync_cfg_callbacks_t){0}));
+}
+
+void link_close_cfg(corosync_cfg_handle_t cfg) {
+        HOLD(&link_handles_lock);
+        (void)corosync_cfg_finalize(cfg); /* fails only for a wrong handle */
 }

@@ -9,6 +9,7 @@
 #include "knet_links.h"
 #include "net/net.h"
 #include "shutdown_watch.h"
+#include <corosync/cfg.h>
 #include <corosync/cmap.h>
 #include <corosync/cpg.h>
 #include <corosync/quorum.h>
@@ -57,6 +58,9 @@ struct corosync_link {
 extern pthread_mutex_t link_handles_lock; /* held while any connection to corosync is opened or closed */
 
 errint_t link_error_of(cs_error_t code);
+/* A connection to libcfg of the caller's own. Any thread. */
+errint_t link_open_cfg(corosync_cfg_handle_t *ret);
+void link_close_cfg(corosync_cfg_handle_t cfg);
 
 /* shutdown_wake: the waker for `shutdown`; -1: corosync may stop without asking.
  * -EAGAIN: try later; ret_reason says why, in one line with the remedy. */

@@ -376,6 +376,7 @@ void view_closed(struct repl *r);
 void view_round(struct repl *r, uint64_t members, const char *why); /* the next round, with these */
 void view_ask_round(struct repl *r, unsigned why);                  /* multicasts ROUND, once a round */
 uint64_t view_round_bits(const struct repl *r);
+bool view_has_node(const struct repl *r, uint32_t node);
 const struct quorum_verdict *view_notice(const struct repl *r);
 uint32_t view_expected_without_partner(const struct quorum_verdict *q); /* what a STATE announces then */
 

@@ -4,7 +4,7 @@
 #include "base/log.h"
 #include "base/text.h"
 #include "color.h"
-#include "core/limits.h"
+#include "core/xattr_list.h"
 #include "diff_queue.h"
 
 #include <string.h>
@@ -26,17 +26,13 @@ static const char *type_text(uint32_t mode) {
 
 static void print_xattrs(const char *age, const struct path_state *state) {
         struct dec d;
+        struct xattr x;
 
-        dec_init(&d, state->xattrs, state->xattrs_len);
-        while (d.err == 0 && dec_left(&d) > 0) {
-                char quoted_name[1100], quoted_value[256];
-                size_t name_len = 0, len = 0;
-                const uint8_t *name = dec_bytes(&d, LIMIT_NAME, &name_len);
-                const uint8_t *value = dec_bytes(&d, state->xattrs_len, &len);
-                if (d.err == 0)
-                        (void)fprintf(diff_queue_output(), "%s xattr %s = %s\n", age,
-                                      log_quote(name, name_len, quoted_name, sizeof(quoted_name)),
-                                      log_quote(value, len, quoted_value, sizeof(quoted_value)));
+        for (dec_init(&d, state->xattrs, state->xattrs_len); xattr_next(&d, &x);) {
+                char name[1100], value[256];
+                (void)fprintf(diff_queue_output(), "%s xattr %s = %s\n", age,
+                              log_quote(x.name, x.len, name, sizeof(name)),
+                              log_quote(x.value, x.value_len, value, sizeof(value)));
         }
 }
 

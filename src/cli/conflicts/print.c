@@ -8,6 +8,7 @@
 #include "common/unified.h"
 #include "folding.h"
 #include "repo/inode_writer.h"
+#include "core/xattr_list.h"
 #include <inttypes.h>
 #include <sys/stat.h>
 
@@ -217,14 +218,11 @@ void print_list(const struct cli *cli, const GPtrArray *rows) {
 
 static void print_xattrs(const char *label, const struct discarded_item *x) {
         struct dec d;
+        struct xattr xattr;
 
-        for (dec_init(&d, x->xattrs, x->xattrs_len); dec_left(&d) > 0;) {
-                size_t name_len = 0, len = 0;
-                const uint8_t *name = dec_bytes(&d, LIMIT_XATTR_NAME, &name_len);
-                const uint8_t *value = dec_bytes(&d, LIMIT_XATTR_VALUE, &len);
-                if (d.err)
-                        return;
-                cleanup_free char *a = quoted_bytes(name, name_len), *b = quoted_bytes(value, len);
+        for (dec_init(&d, x->xattrs, x->xattrs_len); xattr_next(&d, &xattr);) {
+                cleanup_free char *a = quoted_bytes((const uint8_t *)xattr.name, xattr.len);
+                cleanup_free char *b = quoted_bytes(xattr.value, xattr.value_len);
                 (void)printf("%s %s = %s\n", label, a, b);
         }
 }

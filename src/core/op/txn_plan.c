@@ -4,6 +4,7 @@
 #include "core/discarded.h"
 #include "rule/rule_apply.h"
 #include "rule/rule_set.h"
+#include "core/xattr_list.h"
 
 #include <glib.h>
 
@@ -208,14 +209,12 @@ static void acl_follows_mode(struct txn_path *x) {
 
 static const uint8_t *node_xattr(const struct txn_node *n, const char *name, size_t *ret_len) {
         struct dec d;
+        struct xattr x;
 
-        for (dec_init(&d, n->xattrs, n->xattrs_len); d.err == 0 && dec_left(&d) > 0;) {
-                size_t key_len = 0, len = 0;
-                const uint8_t *key = dec_bytes(&d, LIMIT_XATTR_NAME, &key_len);
-                const uint8_t *value = dec_bytes(&d, LIMIT_XATTR_VALUE, &len);
-                if (d.err == 0 && key_len == strlen(name) && memcmp(key, name, key_len) == 0) {
-                        *ret_len = len;
-                        return value;
+        for (dec_init(&d, n->xattrs, n->xattrs_len); xattr_next(&d, &x);) {
+                if (x.len == strlen(name) && memcmp(x.name, name, x.len) == 0) {
+                        *ret_len = x.value_len;
+                        return x.value;
                 }
         }
         return NULL;

@@ -7,6 +7,7 @@
 #include "rule_grant.h"
 
 #include "base/acl.h"
+#include "core/xattr_list.h"
 
 #include <glib.h>
 
@@ -16,12 +17,6 @@
 
 /* --- xattrs */
 
-struct xattr {
-        struct op_name name;
-        const uint8_t *value;
-        size_t len;
-};
-
 static struct dec xattrs_begin(const uint8_t *xattrs, size_t len) {
         struct dec d;
 
@@ -29,20 +24,12 @@ static struct dec xattrs_begin(const uint8_t *xattrs, size_t len) {
         return d;
 }
 
-static bool xattrs_next(struct dec *d, struct xattr *ret) {
-        if (dec_left(d) == 0)
-                return false;
-        ret->name.text = (const char *)dec_bytes(d, LIMIT_XATTR_NAME, &ret->name.len);
-        ret->value = dec_bytes(d, LIMIT_XATTR_VALUE, &ret->len);
-        return d->err == 0;
-}
-
 static bool is_in(const struct xattr *x, const char *prefix) {
-        return x->name.len > strlen(prefix) && memcmp(x->name.text, prefix, strlen(prefix)) == 0;
+        return x->len > strlen(prefix) && memcmp(x->name, prefix, strlen(prefix)) == 0;
 }
 
 static bool is_named(const struct xattr *x, const char *name) {
-        return x->name.len == strlen(name) && memcmp(x->name.text, name, x->name.len) == 0;
+        return x->len == strlen(name) && memcmp(x->name, name, x->len) == 0;
 }
 
 /* Whether the owner of an inode with that mode could set it. For a label, see keep_label. */
@@ -54,7 +41,7 @@ static enum delegation_verdict judge_xattr(const struct xattr *x, uint32_t mode)
         if (!(is_named(x, ACL_ACCESS) && !S_ISLNK(mode)) &&
             !(is_named(x, ACL_DEFAULT) && S_ISDIR(mode)))
                 return DELEGATION_ROOTS_XATTR;
-        return acl_check(x->value, x->len) == 0 ? DELEGATION_PERMITTED : DELEGATION_INVALID_ACL;
+        return acl_check(x->value, x->value_len) == 0 ? DELEGATION_PERMITTED : DELEGATION_INVALID_ACL;
 }
 
 static enum delegation_verdict judge_xattrs(const uint8_t *xattrs, size_t len, uint32_t mode) {
@@ -62,7 +49,7 @@ static enum delegation_verdict judge_xattrs(const uint8_t *xattrs, size_t len, u
         struct dec d = xattrs_begin(xattrs, len);
         struct xattr x;
 
-        while (verdict == DELEGATION_PERMITTED && xattrs_next(&d, &x))
+        while (verdict == DELEGATION_PERMITTED && xattr_next(&d, &x))
                 verdict = judge_xattr(&x, mode);
         return verdict;
 }
@@ -71,7 +58,7 @@ static bool has_unreadable_xattr(const struct inode *in) {
         struct dec d = xattrs_begin(in->xattrs ? in->xattrs->data : NULL, xattrs_len(in->xattrs));
         struct xattr x;
 
-        while (xattrs_next(&d, &x))
+        while (xattr_next(&d, &x))
                 if (is_in(&x, XATTR_TRUSTED))
                         return true;
         return false;
@@ -81,11 +68,11 @@ void delegation_readable_xattrs(const uint8_t *xattrs, size_t len, struct enc *e
         struct dec d = xattrs_begin(xattrs, len);
         struct xattr x;
 
-        while (xattrs_next(&d, &x)) {
+        while (xattr_next(&d, &x)) {
                 if (is_in(&x, XATTR_TRUSTED))
                         continue;
-                enc_bytes(e, x.name.text, x.name.len);
-                enc_bytes(e, x.value, x.len);
+                enc_bytes(e, x.name, x.len);
+                enc_bytes(e, x.value, x.value_len);
         }
 }
 

@@ -1,5 +1,6 @@
 /* rule_xattr.c: reserved extended attributes, and what rules need to know about the others. */
 #include "rule_set.h"
+#include "core/xattr_list.h"
 
 #include <stdio.h>
 
@@ -30,11 +31,13 @@ static struct rule_xattr_reader reader_of(const struct xattrs *x) {
 }
 
 static bool reader_next(struct rule_xattr_reader *r) {
-        if (dec_left(&r->d) == 0)
+        struct xattr x;
+
+        if (!xattr_next(&r->d, &x))
                 return false;
-        r->name.text = (const char *)dec_bytes(&r->d, LIMIT_XATTR_NAME, &r->name.len);
-        r->value.text = (const char *)dec_bytes(&r->d, LIMIT_XATTR_VALUE, &r->value.len);
-        return r->d.err == 0;
+        r->name = (struct op_name){x.name, x.len};
+        r->value = (struct op_name){(const char *)x.value, x.value_len};
+        return true;
 }
 
 void xattrs_each_rule(const struct xattrs *x, rule_fn fn, void *ctx) {

@@ -4,16 +4,9 @@
 
 #include "base/codec.h"
 #include "core/rule.h"
+#include "core/xattr_list.h"
 
-struct xattr {
-        const uint8_t *start; /* of the encoded attribute */
-        const char *name;
-        size_t len;
-        const uint8_t *value;
-        size_t value_len;
-};
-
-static bool xattr_next(struct dec *d, struct xattr *ret) {
+bool xattr_next(struct dec *d, struct xattr *ret) {
         if (d->err || dec_left(d) == 0)
                 return false;
         ret->start = d->p;

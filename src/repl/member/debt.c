@@ -94,19 +94,12 @@ void debts_ring(struct repl *r, const struct repl_event *quorum) {
         }
 }
 
-static bool is_in_view(const struct repl *r, uint32_t node) {
-        for (size_t i = 0; i < r->n_members; i++)
-                if (r->members[i].id.node == node)
-                        return true;
-        return false;
-}
-
 static void note_returns(struct repl *r, const struct repl_event *view) {
         for (struct record *c = r->debts->records; c < r->debts->records + REPL_MEMBERS_MAX; c++) {
                 bool is_in = false;
                 for (size_t i = 0; c->stepped_out && i < view->view.n; i++)
                         is_in = is_in || view->view.members[i].node == c->node;
-                if (repl_phase(r) == PHASE_OFFLINE || (is_in && !is_in_view(r, c->node)))
+                if (repl_phase(r) == PHASE_OFFLINE || (is_in && !view_has_node(r, c->node)))
                         c->stepped_out = false;
         }
 }
@@ -151,7 +144,7 @@ size_t debts_report(const struct repl *r, struct repl_slow ret[REPL_MEMBERS_MAX]
                 uint64_t sum_ms = c.sum_ms[DEBT_ANSWER] + c.sum_ms[DEBT_FLUSH];
                 struct repl_slow s = {.node = c.node,
                                       .disk = c.expelled_for == DEBT_FLUSH,
-                                      .stepped_out = c.stepped_out && !is_in_view(r, c.node)};
+                                      .stepped_out = c.stepped_out && !view_has_node(r, c.node)};
                 if (c.expulsions >= 2) {
                         s.symptom = SLOW_FLAPPING;
                 } else if (is_out(r, &c)) {

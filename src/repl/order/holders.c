@@ -47,16 +47,9 @@ static void propose(struct repl *r, struct op *op) {
         request_submit(r, &ev);
 }
 
-static bool is_in_view(const struct repl *r, uint32_t node) {
-        for (size_t i = 0; i < r->n_members; i++)
-                if (r->members[i].id.node == node)
-                        return true;
-        return false;
-}
-
 static bool propose_gone(void *ctx, uint32_t node, uint64_t incarnation) {
         struct repl *r = ctx;
-        if (is_alive(r, node, incarnation) || (r->absent_until && !is_in_view(r, node)))
+        if (is_alive(r, node, incarnation) || (r->absent_until && !view_has_node(r, node)))
                 return true;
         struct op op = {.kind = OP_MEMBER_GONE, .member_gone = {.node = node, .incarnation = incarnation, .epoch = r->choice.epoch}};
         repl_log(r, 6, "node %u left the cluster; its locks are released", node);

@@ -4,7 +4,7 @@ import time
 
 import admission
 from direct_port import OPTION, blocked, wait_direct, wait_paths
-from harness import at_least, group_options, test
+from harness import at_least, at_most, group_options, test
 from open_files import counter
 
 group_options(__name__, seconds=70, includes=[admission])
@@ -43,7 +43,8 @@ def only_an_open_takes_the_ring_after_a_pause(c):
     replaced = messages_after_pause(c, replace)
     touched = messages_after_pause(c, touch)
     written = messages_after_pause(c, lambda: path.write_bytes(os.urandom(8)))
-    at_least(written - max(replaced, touched), TRIPS, 'further messages of an overwrite')
+    at_least(written - touched, TRIPS, 'further messages of an overwrite')
+    at_most(replaced - touched, 1, 'further messages of a replace, which is two operations')
     with blocked(c, 3):
         touch()
         wait_paths(c, 1, {2: 'direct', 3: 'blocked'})

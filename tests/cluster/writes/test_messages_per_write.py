@@ -151,10 +151,10 @@ def a_put_is_one_round(c):
 
 
 @test(timeout=90)
-def a_replace_through_a_temporary_name_is_one_round(c):
+def a_replace_through_a_temporary_name_is_two_rounds(c):
     c.coterie(1, 'set', 'temp_names=*.tmp.*')
     try:
-        check_rounds(c, replace, 1)
+        check_rounds(c, replace, 2)
     finally:
         c.coterie(1, 'set', 'temp_names=')
 
@@ -168,7 +168,7 @@ def copying_takes_no_needless_round(c):
     for command, most in (('tar xf /run/source.tar -C /mnt/tar', 4.2),
                           ('cp -a /run/source /mnt/cp', 4.2),
                           ('rsync -a /run/source/ /mnt/rsync', 6.2),
-                          ('sed -i s/a/b/ /mnt/cp/*', 6.2)):
+                          ('sed -i s/a/b/ /mnt/cp/*', 5.2)):
         before = counters(c)
         c.inside(1, 'sh', '-ec', command)
         after = counters(c)

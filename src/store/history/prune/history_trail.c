@@ -1,22 +1,21 @@
 /* history_trail.c: see history_trail.h. */
 #include "history_trail.h"
 
+#include "core/xattr_list.h"
+
 #include <sys/stat.h>
 
 /* ACLs and labels stay, so that no revert can widen the rights. */
 static void enc_rights(const struct path_state *was, struct enc *e) {
         struct dec d;
+        struct xattr x;
 
-        for (dec_init(&d, was->xattrs, was->xattrs_len); dec_left(&d) > 0 && d.err == 0;) {
-                size_t name_len = 0, value_len = 0;
-                const uint8_t *name = dec_bytes(&d, was->xattrs_len, &name_len);
-                const uint8_t *value = dec_bytes(&d, was->xattrs_len, &value_len);
-                g_autofree char *text = g_strndup((const char *)name, name_len);
-                if (d.err < 0 || g_str_has_prefix(text, "user.") ||
-                    g_str_has_prefix(text, "trusted."))
+        for (dec_init(&d, was->xattrs, was->xattrs_len); xattr_next(&d, &x);) {
+                g_autofree char *name = g_strndup(x.name, x.len);
+                if (g_str_has_prefix(name, "user.") || g_str_has_prefix(name, "trusted."))
                         continue;
-                enc_bytes(e, name, name_len);
-                enc_bytes(e, value, value_len);
+                enc_bytes(e, x.name, x.len);
+                enc_bytes(e, x.value, x.value_len);
         }
 }
 
