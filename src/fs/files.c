@@ -293,7 +293,7 @@ static errint_t allocate(struct fs *fs, struct handle *h, int mode, uint64_t off
         if (r == 0)
                 r = node_change(h->node, w);
         if (r == 0 && (mode & FALLOC_FL_PUNCH_HOLE))
-                allocations_remove(fs->allocations, h->node->ino);
+                allocations_cut(fs->allocations, h->node->ino, offset, length);
         else if (r == 0)
                 allocations_add(fs->allocations, h->node->ino, offset, length);
         return r;
@@ -342,8 +342,8 @@ void fs_fallocate(struct fs *fs, const struct fs_caller *c, uint64_t ino, uint64
 /* --- closing and syncing */
 
 static void finish_gate(struct gate *g, errint_t error) {
-        if (error == 0 && g->handle && atomic_load(&g->handle->node->temp.lost))
-                error = -ESTALE;
+        if (error == 0 && g->handle)
+                error = atomic_load(&g->handle->node->temp.failure);
         reply_err(gate_take_reply(g), error);
 }
 

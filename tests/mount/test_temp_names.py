@@ -298,6 +298,8 @@ def sed_and_rsync_send_no_create_by_default(t):
     eq(cheapest('sed', '-i', 's/$/x/', d.mnt / 'f'), {'adopt': 1, 'rename': 1})
     eq(cheapest('rsync', '-aI', source / '.hidden', d.mnt), {'adopt': 1, 'setattr': 2, 'rename': 1})
     eq(contents(d.mnt), {'f': b'0' + b'x' * 20 + b'\n', '.hidden': b'text'})
+    run('rsync', '-a', source / '.hidden', d.mnt / 'new')
+    eq('changed: mode' in d.coterie('history', d.mnt).stdout, False, 'a version of its own')
 
 
 @test

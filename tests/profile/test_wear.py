@@ -55,7 +55,7 @@ def a_script_is_named_before_the_heartbeats(t):
     eq(second['path'], '/ha/manager_status', report)
     eq([round(total(report, row['changes_per_day'])) for row in (first, second)], [3, 18])
     eq(report['programs'][0]['program'], 'sed')
-    eq(GUEST in texts(report['advice'])['lazy_paths'], True, report)
+    eq(GUEST in texts(report['advice'])['program'], True, report)
 
 
 @test(tier='full')

@@ -58,7 +58,7 @@ void driver_barrier(struct node *x, void (*done)(void *ctx, const struct op_resu
 
 /* The request layer is linked as it ships, so its broken variants change what it submits. */
 static void break_adoption(struct op *op) {
-        if (repl_variant(VARIANT_TEMP_WITHOUT_BYTES) && op->adopt.how == ADOPT_RENAME)
+        if (repl_variant(VARIANT_TEMP_WITHOUT_BYTES))
                 op->payload = (struct op_payload){0};
         if (repl_variant(VARIANT_TEMP_OVERWRITES) && op->adopt.how == ADOPT_PUBLISH) {
                 op->adopt.how = ADOPT_RENAME;

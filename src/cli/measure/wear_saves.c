@@ -124,10 +124,6 @@ static bool advance(struct wear_file *f, const json_t *event) {
         return stage <= before;
 }
 
-bool wear_saves_know(const struct wear_saves *s, const char *path) {
-        return g_hash_table_contains(s->files, path);
-}
-
 struct wear_step wear_saves_add(struct wear_saves *s, json_t *event) {
         const char *path = cli_text(event, "path");
         struct wear_file *f = g_hash_table_lookup(s->files, path);

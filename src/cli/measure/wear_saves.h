@@ -33,7 +33,6 @@ struct wear_target {
 struct wear_saves *wear_saves_new(void);
 void wear_saves_free(struct wear_saves *s); /* after its steps */
 
-bool wear_saves_know(const struct wear_saves *s, const char *path);   /* a step had that file */
 struct wear_step wear_saves_add(struct wear_saves *s, json_t *event); /* takes a reference */
 struct wear_target wear_step_target(const struct wear_step *step);
 void wear_saves_release(struct wear_saves *s, struct wear_step *step);

@@ -168,6 +168,8 @@ static int look(struct worker *w) {
         if (w->reporter.delivered && !problem)
                 reporter_complain(&w->reporter,
                                   v->writable ? NULL : "no quorum; nothing is reloaded meanwhile");
+        if (!problem && w->changes.stirred && w->changes.fd >= 0)
+                return 0; /* the turn has taken an event, which will not wake it again */
         return w->changes.fd >= 0 || problem ? ms : MIN_OF(ms, RUNNER_RETRY_MS);
 }
 

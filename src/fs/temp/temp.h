@@ -11,7 +11,8 @@
  *
  * If another node has published the same name first, the file is set *aside*: it gets a second
  * name in the tree, and for a while the temporary name keeps leading to it on this node, so that
- * its writer never renames or removes the other node's file.
+ * its writer never renames or removes the other node's file. That does not outlast the daemon, so
+ * the close fails with EEXIST, as the create would have.
  *
  * Private to fs. Any thread. The table is protected by the state's lock. */
 #pragma once
@@ -29,7 +30,7 @@ struct temp_mark {
         /* An OP_ADOPT ended with EIO and may still be applied. Edits go through the cluster, which
          * orders them behind it. */
         _Atomic bool in_doubt;
-        _Atomic bool lost;           /* it can never be published, so its close fails */
+        _Atomic errint_t failure;    /* for its close: it was lost, or set aside */
         _Atomic bool has_attributes; /* a call has set some since the create */
 };
 

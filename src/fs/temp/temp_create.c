@@ -64,6 +64,7 @@ static void reserve_numbers(struct flight *f, int flags) {
         reservation->op.caller = f->op.caller;
         reservation->op.time = f->op.time;
         reservation->op.reserve_ino.extra = TEMP_NUMBERS - 1;
+        reservation->submit_flags = SUBMIT_ORDINARY; /* as the create that it stands for */
         numbers->create = f;
         numbers->flags = flags;
         reservation->finish = numbers_reserved;

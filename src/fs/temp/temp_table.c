@@ -177,6 +177,7 @@ void temp_set_state(struct temp *e, const struct tree *t, enum temp_state state)
         uint32_t owner = 0;
 
         e->state = state;
+        atomic_store(&n->temp.failure, state == TEMP_ASIDE ? -EEXIST : 0);
         (void)pthread_mutex_lock(&n->lock);
         n->temp.overhead = state == TEMP_LOCAL ? tree_room_needed(t, &create, &owner) : 0;
         if (state != TEMP_LOCAL)
@@ -214,7 +215,7 @@ void temp_drop(struct fs *fs, struct tree *t, struct temp *e) {
                 (void)g_hash_table_remove(fs->temps->by_ino, &n->ino);
         g_queue_push_tail_link(&fs->temps->removed, &e->link);
         n->removed_here = unlinks;
-        atomic_store(&n->temp.lost, e->loss != NULL);
+        atomic_store(&n->temp.failure, e->loss ? -ESTALE : 0);
         if (unlinks)
                 unlinked_keep(fs, t, n->ino);
 }

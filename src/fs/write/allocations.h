@@ -2,8 +2,8 @@
  *
  * Zeros take no room in the tree, so such a range is a hole like any other. But programs look at
  * st_blocks to learn whether the call has worked: rsync leaves a surplus byte in the file if it
- * seems not to have. So this node counts the range until the file is truncated, has a hole punched
- * in it, or is changed by another node. Nothing of this is replicated or stored.
+ * seems not to have. So this node counts the range until it is cut off or punched, or another node
+ * changes the file. Nothing of this is replicated or stored.
  *
  * Private to fs. Any thread. Its lock comes last. */
 #pragma once
@@ -17,9 +17,9 @@ struct fs;
 struct allocations *allocations_new(void);
 void allocations_free(struct allocations *all);
 
-/* Several ranges of one file count as the one that covers them. */
+/* If a file has very many ranges, they count as the one that covers them. */
 void allocations_add(struct allocations *all, uint64_t ino, uint64_t offset, uint64_t length);
-void allocations_remove(struct allocations *all, uint64_t ino);
+void allocations_cut(struct allocations *all, uint64_t ino, uint64_t offset, uint64_t length);
 void allocations_forgotten(struct fs *fs, uint64_t ino); /* by the kernel; with no lock held */
 void allocations_clear(struct allocations *all);
 void allocations_changed(struct allocations *all, const struct change_set *changes, bool local);

@@ -155,7 +155,7 @@ errint_t node_change(struct node *n, struct gather_args *w) {
         }
         w->guard = NULL;
         if (r == 0 && w->what == GATHER_TRUNCATE)
-                allocations_remove(n->fs->allocations, n->ino);
+                allocations_cut(n->fs->allocations, n->ino, w->length, INT64_MAX - w->length);
         if (r == -ESTALE && atomic_load(&n->revoked))
                 sequence_fail(n, w->sequence, SEQUENCE_REVOKED);
         node_list_dirty(n, w->began); /* also after a failure: what was reserved is released when the timer finds nothing gathered */

@@ -176,8 +176,7 @@ def lazy_paths_is_advised_where_it_helps(t):
                         (lambda n: (d.mnt / 'c[1]').write_text(str(n)), 'other files')):
         found = advice_after(d, save)
         eq((found.keys() - {'lazytime'}, cause in found['program']), ({'program'}, True), found)
-    d.coterie('set', 'temp_names=common')
-    found = advice_after(d, lambda n: shell(d, f'sed -i s/^/{n}/ edited'))
+    found = advice_after(d, lambda n: shell(d, f'echo {n} >edited.tmp.1; mv edited.tmp.1 edited'))
     eq(found.keys() - {'lazytime'}, {'lazy_paths'}, found)
     follow(advice['lazy_interval'])
     d.coterie('set', 'sync_level=file')

@@ -1,5 +1,4 @@
 """Temporary names in a cluster: two operations per replace, and what other nodes see of it."""
-import contextlib
 import errno
 import json
 import os
@@ -71,9 +70,18 @@ def all_nodes_use_one_temporary_name(c):
     dirs = begin(c, 'contended')
 
     def write(n):
+        temporary = dirs[n] / 'f.tmp.1'
         for i in range(60):
-            with contextlib.suppress(FileExistsError):  # another node has published that name
-                replace(dirs[n] / 'f', b'%d %3d\n' % (n, i) * 50)
+            try:
+                f = start(temporary, b'%d %3d\n' % (n, i) * 50)
+            except FileExistsError:  # another node has published that name
+                continue
+            try:
+                f.close()
+            except FileExistsError:
+                temporary.unlink()
+            else:
+                temporary.rename(dirs[n] / 'f')
             lines = (dirs[n] / 'f').read_bytes().splitlines()
             eq((len(lines), len(set(lines))), (50, 1))
     replace(dirs[0] / 'f', b'first\n' * 50)
@@ -86,9 +94,10 @@ def all_nodes_use_one_temporary_name(c):
 @test(timeout=300)
 def a_clash_loses_no_bytes(c):
     one, two, three = dirs = begin(c, 'clash')
-    with start(one / 'f.tmp.1', b'one') as f:
-        ino = os.fstat(f.fileno()).st_ino
-        prepare(two / 'f.tmp.1', b'two')
+    f = start(one / 'f.tmp.1', b'one')
+    ino = os.fstat(f.fileno()).st_ino
+    prepare(two / 'f.tmp.1', b'two')
+    fails(errno.EEXIST, f.close)
     eq([(d / 'f.tmp.1').read_text() for d in dirs], ['one', 'two', 'two'])
     aside = 'f.tmp.1.conflict-%d' % ino
     for d in dirs:

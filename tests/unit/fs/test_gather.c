@@ -402,9 +402,9 @@ static void check_allocation(enum allocation_fate fate, uint64_t blocks) {
         ck_assert_uint_eq(a.blocks, blocks);
         enc_init(&saved, 100);
         fs_save_allocations(k->fs, &saved);
-        ck_assert_uint_eq(saved.len, fate == KEPT ? 5 : 0);
+        ck_assert_uint_eq(saved.len, fate == KEPT ? 7 : 0);
         if (fate == KEPT)
-                ck_assert_mem_eq(saved.data, "\x02\x01\xa0\x8d\x06", 5);
+                ck_assert_mem_eq(saved.data, "\x02\x01\x01\xa0\x8d\x06\x00", 7);
         do_release(k, f, fh);
         fake_free(k);
 }
@@ -453,7 +453,7 @@ START_TEST(allocation_and_holes) {
         ck_assert_int_eq(do_fallocate(k, f, fh, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, 100002, 400000), 0);
         ck_assert_int_eq(do_getattr(k, f, &a), 0);
         ck_assert_uint_eq(a.size, 200000);
-        ck_assert_uint_le(a.blocks, 64); /* the rest is a hole */
+        ck_assert_uint_eq(a.blocks, 196); /* the rest is a hole */
         ck_assert_int_eq(do_fallocate(k, f, fh, FALLOC_FL_ZERO_RANGE | FALLOC_FL_KEEP_SIZE, 1, 1), 0);
         ck_assert_int_eq(do_fallocate(k, f, fh, FALLOC_FL_ZERO_RANGE, 199999, 51), 0);
         ck_assert_int_eq(do_getattr(k, f, &a), 0);
@@ -461,8 +461,8 @@ START_TEST(allocation_and_holes) {
         ck_assert_int_eq(do_flush(k, f, fh), 0);
         struct attr applied = fake_attr(k, f);
         ck_assert_uint_eq(applied.size, a.size);
-        ck_assert_uint_eq(applied.blocks, 64); /* only this node counts the zeroed ranges */
-        ck_assert_uint_eq(a.blocks, 391);
+        ck_assert_uint_eq(applied.blocks, 64); /* only this node counts the allocated ranges */
+        ck_assert_uint_eq(a.blocks, 196);
         char buf[8];
         ck_assert_int_eq(do_read(k, f, fh, 0, buf, 3), 3);
         ck_assert_mem_eq(buf, "a\0c", 3);

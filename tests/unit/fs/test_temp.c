@@ -292,7 +292,7 @@ START_TEST(the_name_of_a_clash_is_given_up_in_the_end) {
         char aside[LIMIT_NAME + 1];
         struct fs_entry e;
 
-        ck_assert_int_eq(do_flush(k, ours, fh), 0);
+        ck_assert_int_eq(do_flush(k, ours, fh), -EEXIST);
         do_release(k, ours, fh);
         assert_content(k, temp_names_aside(name_of("f.tmp"), ours, aside).text, "ours");
         ck_assert_int_eq(do_lookup(k, INO_ROOT, "f.tmp", &e), 0);

@@ -146,6 +146,11 @@ static uint64_t step_in_place(struct saves *s, const struct op *op, struct open_
         return continues ? now.pos.seq - last.pos.seq : 0;
 }
 
+static bool creates_file(const struct op *op) {
+        return (op->kind == OP_CREATE && S_ISREG(op->create.mode)) ||
+               (op->kind == OP_ADOPT && op->adopt.how == ADOPT_PUBLISH);
+}
+
 /* A name is added, removed or given to another file. */
 static uint64_t step_of_name(struct saves *s, const struct op *op, struct open_save now,
                              const struct version_item *n) {
@@ -156,7 +161,7 @@ static uint64_t step_of_name(struct saves *s, const struct op *op, struct open_s
                 now.key = vacant_key(n->path);
                 now.ino = n->was.ino;
                 put(s, now);
-        } else if (op->kind == OP_CREATE && S_ISREG(op->create.mode)) {
+        } else if (creates_file(op)) {
                 now.key = n->ino_now;
                 now.phase = CREATED;
                 put(s, now);
