@@ -257,12 +257,11 @@ static void refuse_user(const struct submission *s, const struct tree *tree,
                         const struct delegation *d, const struct delegation_refusal *r) {
         g_autofree char *directory =
                 S_ISDIR(r->entry.node.mode) ? g_strdup(r->path) : g_path_get_dirname(r->path);
-        const char *vacant = delegation_is_vacant(tree, directory) ? directory : nullptr;
 
         if (r->judgement.verdict == DELEGATION_CONDITION)
                 refuse_path(s, -ECANCELED, r->path, &r->entry);
         else
-                scope_refuse(s->call, d, r->path, vacant, r->judgement);
+                scope_refuse_in(s->call, tree, d, r->path, directory, r->judgement);
 }
 
 /* Replaces the operation by what the rules of this state admit. False: the call was answered. */

@@ -164,15 +164,8 @@ static const struct grant *find_divided_below(const struct delegation *d, const 
         return nullptr;
 }
 
-const char *scope_if_vacant(struct shared_state *state, const char *directory) {
-        const bool vacant = delegation_is_vacant(shared_state_read(state)->tree, directory);
-
-        shared_state_done_read(state);
-        return vacant ? directory : nullptr;
-}
-
-void scope_refuse(struct ctl_call *c, const struct delegation *d, const char *path,
-                  const char *vacant, struct judgement judgement) {
+static void refuse(struct ctl_call *c, const struct delegation *d, const char *path,
+                   const char *vacant, struct judgement judgement) {
         const struct grant *divided = find_divided_below(d, path);
         char quoted[1024];
 
@@ -185,4 +178,21 @@ void scope_refuse(struct ctl_call *c, const struct delegation *d, const char *pa
                                          : g_strdup(cause_of(judgement.verdict));
         ctl_call_fail(c, CTL_FAILED, "permission denied: %s %s",
                       log_quote(path, judgement.fault_len, quoted, sizeof(quoted)), cause);
+}
+
+static const char *if_vacant(const struct tree *tree, const char *directory) {
+        return delegation_is_vacant(tree, directory) ? directory : nullptr;
+}
+
+void scope_refuse(struct ctl_call *c, struct shared_state *state, const struct delegation *d,
+                  const char *path, const char *directory, struct judgement judgement) {
+        const char *vacant = if_vacant(shared_state_read(state)->tree, directory);
+
+        shared_state_done_read(state);
+        refuse(c, d, path, vacant, judgement);
+}
+
+void scope_refuse_in(struct ctl_call *c, const struct tree *tree, const struct delegation *d,
+                     const char *path, const char *directory, struct judgement judgement) {
+        refuse(c, d, path, if_vacant(tree, directory), judgement);
 }

@@ -26,8 +26,10 @@ bool scope_still_holds(const struct scope *s);
 #define SCOPE_DIVIDED_REMEDY                                                                       \
         "move such files out of the directory, and then make that rule match only outside it"
 
-/* The directory if delegation_is_vacant says so, else NULL. Takes the state's lock. */
-const char *scope_if_vacant(struct shared_state *state, const char *directory);
-/* Answers the call. If a rule is missing, it names one for `vacant`, unless that is NULL. */
-void scope_refuse(struct ctl_call *c, const struct delegation *d, const char *path,
-                  const char *vacant, struct judgement judgement);
+/* Answers the call. If a rule is missing, it names one for `directory`, but only if
+ * delegation_is_vacant says that this would take nothing from anybody. Takes the state's lock. */
+void scope_refuse(struct ctl_call *c, struct shared_state *state, const struct delegation *d,
+                  const char *path, const char *directory, struct judgement judgement);
+/* The same for a caller that has the tree. */
+void scope_refuse_in(struct ctl_call *c, const struct tree *tree, const struct delegation *d,
+                     const char *path, const char *directory, struct judgement judgement);

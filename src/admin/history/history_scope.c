@@ -48,8 +48,8 @@ bool query_scope_open(struct query *q) {
         if (j.verdict == DELEGATION_NO_RULE && find_start_below(q, &start)) {
                 q->live.xattrs_len = 0; /* the user may have no right to read that directory */
         } else if (j.verdict != DELEGATION_PERMITTED) {
-                scope_refuse(q->call, scope_delegation(q->scope), q->top,
-                             scope_if_vacant(q->sources->state, q->top), j);
+                scope_refuse(q->call, q->sources->state, scope_delegation(q->scope), q->top, q->top,
+                             j);
                 return false;
         } else if (!scope_grant_start(q->scope, j.grant, &start)) {
                 return fail_changed(q);

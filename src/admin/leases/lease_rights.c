@@ -35,7 +35,7 @@ static char *name_for_user(struct ctl_call *c, struct shared_state *state, const
         }
         const struct judgement judgement = delegation_judge(d, path);
         if (judgement.verdict != DELEGATION_PERMITTED) {
-                scope_refuse(c, d, path, path, judgement);
+                scope_refuse(c, state, d, path, path, judgement);
                 return nullptr;
         }
         g_autofree char *name = user_lease_name(uid, path);

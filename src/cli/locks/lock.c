@@ -439,13 +439,31 @@ static int run_front(struct lock *k) {
         return exit_status(k);
 }
 
+/* Root locks names. For a user's path, this says which. The daemon refuses any other path. */
+static int refuse_users_path(const struct cli *cli, const char *given, struct tree_path_options options) {
+        cleanup_free char *path = NULL;
+        cleanup_fd int root = -1;
+        struct stat st;
+
+        if (cli_drop(tree_path_try(cli, given, options, &root, &path)) != 0 ||
+            fstatat(root, path + 1, &st, AT_SYMLINK_NOFOLLOW) < 0 || st.st_uid == 0)
+                return 0;
+        g_autofree char *name = user_lease_name(st.st_uid, path);
+        cleanup_free char *shown = cli_shown(name);
+        return cli_fail(cli, CTL_USAGE,
+                        "a lease name must contain no slash; to exclude the jobs of this path's owner that lock it, give the name %s", shown);
+}
+
 /* No symlink in the tree is followed, since the command may point it elsewhere while it holds the lease. */
 static int find_path(const struct cli *cli, const char *name, char **ret) {
         cleanup_fd int root = -1;
+        const struct tree_path_options options = {.follow = true, .literal = true};
 
-        if (geteuid() == 0 || !strchr(name, '/'))
+        if (!strchr(name, '/'))
                 return 0;
-        return tree_path_open(cli, name, (struct tree_path_options){.follow = true, .literal = true}, &root, ret);
+        if (geteuid() == 0)
+                return refuse_users_path(cli, name, options);
+        return tree_path_open(cli, name, options, &root, ret);
 }
 
 static int cli_lock(struct cli *cli) {

@@ -585,6 +585,11 @@ def a_users_lock_keeps_that_users_other_jobs_out(t):
                        ('sites/shop/../blog', 'not in a directory'), ('sites/', 'denied'),
                        (f'coterie.user.{USER + 9}:sites:blog', 'only root')):
         assert says in s.user(f'coterie lock {name} -- true', 1), name
+    s.root('mkdir sites/vacant')
+    for name, is_advised in ('sites/blog', False), ('sites/', False), ('sites/vacant', True):
+        eq('rule add' in s.user(f'coterie lock {name} -- true', 1), is_advised, name)
+    assert f'coterie.user.{USER}:sites:shop' in s.root(f'coterie lock {s.shop} -- true', 2)
+    assert 'coterie.user' not in s.root('coterie lock sites/vacant -- true', 2)
     assert 'too long' in s.user(f'coterie lock sites/shop/{"x" * 250} -- true', 2)
     for path in '/sites/shop/../blog', '/sites/shop/', '':
         eq(s.ask('lease', path, 1000, 0)[0], 1, path)
