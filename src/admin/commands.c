@@ -52,7 +52,7 @@ static void run_status(struct ctl_call *c) {
 
 static void run_locks(struct ctl_call *c) {
         const struct command_targets *t = targets_of(c);
-        reply_text(c, report_locks(t->state, t->fs, t->cluster->net, atomic_load(t->report->edge), ctl_call_peer(c).reader));
+        reply_text(c, report_locks(t->state, t->fs, t->cluster->net, atomic_load(t->report->edge), ctl_call_peer(c)));
 }
 
 static void run_usage(struct ctl_call *c) {

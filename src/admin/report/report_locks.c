@@ -8,9 +8,11 @@
 #include "fields.h"
 #include "core/mapping_claim.h"
 #include "base/log.h"
+#include "ctl/user_lease.h"
 #include "fs/refused.h"
 #include "fuse/replay.h"
 
+#include <glib.h>
 #include <inttypes.h>
 #include <jansson.h>
 #include <stdio.h>
@@ -24,6 +26,7 @@ struct locks_report {
         struct net *net;
         const struct tree *tree;
         bool public; /* for readers to whom not every directory is open */
+        const struct ctl_peer *peer; /* who asks; NULL: anybody */
         int64_t now;
         json_t *list; /* or */
         struct enc *lines;
@@ -34,7 +37,7 @@ static const char *kind_text(enum lock_what what) {
         return what == LOCK_RANGE ? "range" : what == LOCK_FLOCK ? "flock" : "lease";
 }
 
-static void add_json(struct locks_report *r, const struct lock_info *i, const char *path, const char *node, int64_t age) {
+static void add_json(struct locks_report *r, const struct lock_info *i, const char *what, const char *node, int64_t age) {
         json_t *o = json_object();
         set(o, "node", json_integer(i->owner.node));
         set(o, "name", report_text(node));
@@ -46,13 +49,13 @@ static void add_json(struct locks_report *r, const struct lock_info *i, const ch
         set(o, "mode", json_string(i->write ? "exclusive" : "shared"));
         set(o, "state", json_string(i->number ? "waits" : i->orphaned ? "orphaned" : "held"));
         if (i->what == LOCK_LEASE) {
-                set(o, "lease", report_text(i->name));
+                set(o, "lease", report_text(what));
                 set(o, "ttl_ms", json_integer((json_int_t)i->ttl_ms));
                 if (!i->number)
                         set(o, "token", json_integer((json_int_t)i->seq));
         } else {
                 set(o, "inode", json_integer((json_int_t)i->ino));
-                set(o, "path", report_text(path));
+                set(o, "path", report_text(what));
         }
         if (i->what == LOCK_RANGE) {
                 set(o, "start", json_integer((json_int_t)i->start));
@@ -87,6 +90,17 @@ static bool is_full(const struct locks_report *r) {
         return r->lines && r->lines->err < 0;
 }
 
+/* The name of a user's lease holds a path, which others may not be able to list. g_free it. */
+static char *shown_lease(const struct locks_report *r, const char *name) {
+        uint32_t uid = 0;
+        g_autofree char *path = user_lease_path(name, &uid);
+
+        if (!path || !r->public || (r->peer && r->peer->uid == uid) ||
+            report_path_is_public(r->tree, path))
+                return g_strdup(name);
+        return user_lease_name(uid, "");
+}
+
 /* age -1: nobody knows. */
 static void add(struct locks_report *r, const struct lock_info *i, int64_t age) {
         char path[LIMIT_PATH] = "", node[256] = "-", quoted[4 * LIMIT_PATH + 8], program[4 * LIMIT_PROGRAM + 8];
@@ -99,15 +113,17 @@ static void add(struct locks_report *r, const struct lock_info *i, int64_t age) 
         size_t len = strlen(log_quote(path, strlen(path), quoted, sizeof(quoted)));
         if (len > LONG_PATH && (r->long_paths += len) > LONG_PATHS_ROOM)
                 path[0] = '\0';
+        g_autofree char *lease = i->name ? shown_lease(r, i->name) : nullptr;
+        const char *what = lease ?: path;
         if (r->list) {
-                add_json(r, i, path, node, age);
+                add_json(r, i, what, node, age);
                 return;
         }
         if (age >= 0)
                 (void)snprintf(seconds, sizeof(seconds), "%" PRId64, age);
         if (i->what == LOCK_RANGE)
                 (void)snprintf(range, sizeof(range), "%" PRIu64 "-%" PRIu64, i->start, MIN_OF(i->end, (uint64_t)INT64_MAX));
-        const char *what = i->name ? i->name : path, *state = i->number ? "waits" : i->orphaned ? "orphaned" : "held";
+        const char *state = i->number ? "waits" : i->orphaned ? "orphaned" : "held";
         int n = snprintf(line, sizeof(line), "%u %s %" PRId32 " %s %s %s %s %s %s %" PRIu64 " %s\n", i->owner.node, node, i->pid,
                          log_quote(i->program, strlen(i->program), program, sizeof(program)), seconds, kind_text(i->what),
                          i->write ? "exclusive" : "shared", state, range, i->ino, log_quote(what, strlen(what), quoted, sizeof(quoted)));
@@ -173,8 +189,8 @@ static void add_fenced(struct locks_report *r, struct shared_state *state, struc
         }
 }
 
-char *report_locks(struct shared_state *state, struct fs *fs, struct net *net, struct fuse_edge *edge, bool public) {
-        struct locks_report r = {.public = public, .list = json_array()};
+char *report_locks(struct shared_state *state, struct fs *fs, struct net *net, struct fuse_edge *edge, struct ctl_peer peer) {
+        struct locks_report r = {.public = peer.reader, .peer = &peer, .list = json_array()};
         report(state, net, edge, &r);
         add_fenced(&r, state, fs);
         return report_dump(r.list);

@@ -5,13 +5,15 @@
 
 #include "base/base.h"
 #include "core/limits.h"
+#include "ctl/server.h"
 #include "fuse/fuse.h"
 #include "net/net.h"
 
 /* JSON, which also lists the fenced processes of this node.
- * With `public`, omits paths that not every user can list. edge is NULL until mounted. */
+ * For a peer that only reads, it omits paths that not every user can list, also in the names of
+ * other users' leases. edge is NULL until mounted. */
 char *report_locks(struct shared_state *state, struct fs *fs, struct net *net,
-                   struct fuse_edge *edge, bool public);
+                   struct fuse_edge *edge, struct ctl_peer peer);
 /* Appends the content of .coterie/locks, which is always public. Stops when e is full. */
 errint_t report_locks_lines(struct shared_state *state, struct net *net, struct fuse_edge *edge,
                             struct enc *e);

@@ -605,6 +605,23 @@ def a_users_lock_keeps_that_users_other_jobs_out(t):
 
 
 @test
+def a_users_lease_shows_no_private_name(t):
+    s = Site(t).grant()
+    s.user('mkdir -m 700 sites/shop/closed; mkdir sites/shop/closed/se:cret')
+    stranger = {**AS_USER, 'user': USER + 9}
+    with s.connection() as private, s.connection() as public:
+        for held, path in (private, '/sites/shop/closed/se:cret'), (public, '/sites/shop/closed'):
+            send_request(held, 'lease', path, 60000, 0)
+            eq(read_reply(held)[0], 0)
+        for command in 'cat .coterie/locks', 'coterie locks --json':
+            said = s.sh(command, 0, **stranger)
+            eq(('cret' in said, f'"coterie.user.{USER}"' in said, 'shop:closed"' in said),
+               (False, True, True), said)
+        for said in s.user('coterie locks'), s.root('coterie locks'):
+            assert 'closed:se%3Acret' in said, said
+
+
+@test
 def a_users_leases_leave_room_for_the_others(t):
     s = Site(t).grant().grant('/sites/blog', USER + 9)
     with ExitStack() as stack:
