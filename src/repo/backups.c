@@ -137,17 +137,23 @@ errint_t backups_list(struct repo *r, GArray **ret) {
         return 0;
 }
 
-bool backup_is_whole(struct chunks *c, const struct backup *b) {
+static bool all_chunks_pass(struct chunks *c, const struct backup *b,
+                            bool (*passes)(struct chunks *c, const struct repo_id *id)) {
         CLEANUP(index_freep) struct index *x = NULL;
-        if (b->error < 0 || b->confirmed)
-                return b->error == 0;
         if (read_index(chunks_repo(c), b, &x) < 0)
                 return false;
         for (size_t i = 0; index_nth(x, i); i++)
-                if (repo_check_interrupt(chunks_repo(c)) < 0 ||
-                    !chunks_is_sound(c, &index_nth(x, i)->id))
+                if (repo_check_interrupt(chunks_repo(c)) < 0 || !passes(c, &index_nth(x, i)->id))
                         return false;
         return true;
+}
+
+bool backup_is_whole(struct chunks *c, const struct backup *b) {
+        return b->error == 0 && (b->confirmed || all_chunks_pass(c, b, chunks_is_sound));
+}
+
+bool backup_has_its_chunks(struct chunks *c, const struct backup *b) {
+        return backup_is_whole(c, b) && all_chunks_pass(c, b, chunks_is_present);
 }
 
 /* An index that cannot be read has only its file's time. best: NULL if no backup is whole. */

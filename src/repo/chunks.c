@@ -120,6 +120,12 @@ bool chunks_is_sound(struct chunks *c, const struct repo_id *id) {
         return true;
 }
 
+bool chunks_is_present(struct chunks *c, const struct repo_id *id) {
+        char path[CHUNK_PATH];
+
+        return faccessat(repo_fd(chunks_repo(c)), chunk_path(id, path), F_OK, 0) == 0;
+}
+
 const char *chunks_fault(const struct chunks *c, const struct repo_id *id) {
         return g_hash_table_lookup(c->faults, id);
 }

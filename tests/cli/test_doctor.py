@@ -265,6 +265,11 @@ def a_missing_or_old_backup_is_advice_or_a_fault(t):
     lacks('more than 26h ago')
     eq(backup('--backup-age', '2d')[:2], (0, 'ok'))
 
+    for chunk in (t.dir / 'repo').glob('chunks/*/*'):
+        chunk.unlink()
+    lacks('no good backup of this tree')
+    eq(d.coterie('repo', 'metrics', t.dir / 'repo').stdout.split()[-1], '0')
+
 
 @test
 def a_repository_that_hangs_is_reported(t):

@@ -48,7 +48,7 @@ struct backup_search {
         char text[2048]; /* that as digits, or the line for the error */
 };
 
-/* Only the chunks of an unconfirmed backup are read. The rest is left to `repo verify`. */
+/* The chunks of a confirmed backup only have to exist. Reading them is left to `repo verify`. */
 static int print_last_good(void *search) {
         const struct backup_search *s = search;
         CLEANUP(repo_freep) struct repo *repo = repo_new(s->repository, nullptr);
@@ -66,7 +66,7 @@ static int print_last_good(void *search) {
                 const bool is_ours = s->tree == 0 || b->info.tree == s->tree;
                 /* An empty backup of this very tree is what there was to save. */
                 const unsigned doubts = s->tree == 0 ? b->marks : b->marks & ~(1u << MARK_EMPTY);
-                if (is_ours && doubts == 0 && backup_is_whole(chunks, b))
+                if (is_ours && doubts == 0 && backup_has_its_chunks(chunks, b))
                         time = b->info.time.sec;
         }
         (void)dprintf(STDOUT_FILENO, "%" PRId64, time);

@@ -13,7 +13,7 @@ static int64_t last_good(const struct repo_session *s) {
         for (guint i = s->backups->len; i-- > 0;) {
                 const struct backup *b = backup_at(s->backups, i);
                 if (b->marks == 0 && strcmp(b->info.host, g_get_host_name()) == 0 &&
-                    backup_is_whole(s->chunks, b))
+                    backup_has_its_chunks(s->chunks, b))
                         return b->info.time.sec;
         }
         return 0;

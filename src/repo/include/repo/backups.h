@@ -29,6 +29,8 @@ static inline struct backup *backup_at(GArray *backups, size_t i) {
 }
 /* False for an unreadable index, and for an unconfirmed one that lacks a chunk. */
 bool backup_is_whole(struct chunks *c, const struct backup *b);
+/* Likewise, but also false for a confirmed one whose chunk files are not all there. */
+bool backup_has_its_chunks(struct chunks *c, const struct backup *b);
 /* By its name, the beginning of an id, or "latest": the best that is whole (repo/ranking.h). Warns
  * if that one has a mark, if a newer one was passed over, or if there are other trees. -ENOTUNIQ,
  * with a list of the candidates, if another one may be meant. */

@@ -45,6 +45,8 @@ struct chunk {
 bool chunks_get(struct chunks *c, const struct repo_id *id, struct chunk *ret);
 /* Reads the chunk only if it was neither read nor put before. */
 bool chunks_is_sound(struct chunks *c, const struct repo_id *id);
+/* Whether its file exists. It reads nothing. */
+bool chunks_is_present(struct chunks *c, const struct repo_id *id);
 /* "missing", "damaged" or a system error; NULL if no read of it has failed. */
 const char *chunks_fault(const struct chunks *c, const struct repo_id *id);
 size_t chunks_faults(const struct chunks *c);
