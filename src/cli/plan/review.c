@@ -506,6 +506,7 @@ struct txn_node review_add(struct review *r, struct wanted_path wanted) {
         const struct review_result result = work_out(r, &wanted);
 
         note_if_taken(r, wanted.path, &result.source);
+        r->ruled += !rights_equal(&result.node, &result.unruled);
         if (S_ISDIR(result.source.mode) && !wanted.origin_key && !result.overrides)
                 exposure_add_origin(r->exposure, nullptr, wanted.path, &result.source);
         if (!wanted.now || !mounted_same(wanted.now, &result.node))
@@ -515,6 +516,10 @@ struct txn_node review_add(struct review *r, struct wanted_path wanted) {
         if (wanted.present_path && strcmp(wanted.present_path, wanted.path) != 0)
                 announce(r, wanted.present_path);
         return result.node;
+}
+
+size_t review_count_ruled(const struct review *r) {
+        return r->ruled;
 }
 
 void review_add_origin(struct review *r, const char *key, const char *directory,

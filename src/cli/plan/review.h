@@ -112,6 +112,8 @@ const char *review_add_local_origin(struct review *r, const char *directory, con
 #define REVIEW_ANY_FILE "/*"
 void review_add_any_file(struct review *r);
 
+/* How many of the added paths get other rights because of a path rule, or have them already. */
+size_t review_count_ruled(const struct review *r);
 /* Whether somebody gains access to a path that was added. Ask after adding its directories. */
 bool review_opens(struct review *r, const char *path);
 bool review_widens(struct review *r, const char *path); /* also if they had it at the origin */

@@ -26,6 +26,7 @@ struct review {
         GHashTable *local_keys; /* set of the local directories that were added as origins */
         GPtrArray *announced;   /* the paths that change, but have no entry yet */
         struct blob *ring_conf; /* the content in force, or NULL */
+        size_t ruled;           /* for review_count_ruled */
         bool ring_conf_is_read, told_of_locks, told_of_id;
         bool has_news; /* something was added since the last check */
         bool has_warned, has_passed;

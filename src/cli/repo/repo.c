@@ -8,6 +8,7 @@
 #include "common/output.h"
 #include "common/progress.h"
 #include "plan/review.h"
+#include "txn/message.h"
 #include "write/exclude_options.h"
 
 #include <linux/magic.h>
@@ -118,6 +119,8 @@ static const char *restore_mistake(const struct arguments *a) {
                 return "--exact needs one PATH; / is the whole tree";
         if (!exact && (arg_given(a, "--exclude") || arg_given(a, "--exclude-from")))
                 return "only --exact can exclude paths";
+        if (!exact && arg_given(a, "-m"))
+                return "only --exact can record a message";
         if (database && arg_given(a, "--to") && !config)
                 return "give either --to or --db";
         if (!database && !exact && !config && !arg_given(a, "--to"))
@@ -212,7 +215,7 @@ const struct cli_command command_repo = COMMAND(
                                 OPTION("--exact",
                                        "make one PATH of the running tree as it was, and delete "
                                        "newer files; undo takes it back"),
-                                EXCLUDE_OPTIONS,
+                                EXCLUDE_OPTIONS, OPTION_MESSAGE,
                                 OPTION_YES(
                                         "with --exact, also delete in the whole tree, and replace "
                                         "paths that have no history; with --node-config, trust "

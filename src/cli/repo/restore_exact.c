@@ -235,14 +235,21 @@ static int open_tree(struct exact_restore *r) {
 static void report(const struct exact_restore *r, const struct backup *b) {
         json_auto_t *more = json_pack("{s:s, s:s?}", "id", b->name, "position", r->position);
         cleanup_free char *shown = cli_shown(r->target);
+        const size_t ruled = review_count_ruled(r->review);
 
         plan_print_with(r->plan, more);
         if (r->links > 0)
                 (void)cli_fail(r->cli, 0, "hard links are restored as separate files (%zu)",
                                r->links);
+        if (ruled > 0)
+                (void)cli_fail(r->cli, 0,
+                               "path rules give %s another owner or mode than the backup has; see "
+                               "`coterie rule list`",
+                               counted(ruled, "path", "paths").text);
         if (plan_count(r->plan) == 0)
-                (void)cli_done(r->cli, "%s is as in backup %.8s", shown, b->name);
-        receipt_print(r->cli, r->position);
+                (void)cli_done(r->cli, "%s is as in backup %.8s%s", shown, b->name,
+                               ruled > 0 ? ", except for what path rules force" : "");
+        receipt_print(r->cli, r->position, plan_count(r->plan) == 0);
 }
 
 int restore_exact(struct repo_session *s, const struct backup *b, struct snapshot *snapshot,

@@ -221,7 +221,7 @@ static int cli_apply(struct cli *cli) {
                 return exit;
         json_auto_t *more = json_pack("{s:s?}", "position", a.position);
         plan_print_with(a.plan, more);
-        receipt_print(cli, a.position);
+        receipt_print(cli, a.position, plan_count(a.plan) == 0);
         return plan_patch_print(cli, a.root, a.plan);
 }
 

@@ -80,8 +80,9 @@ static struct cli_problem submit(const struct cli *cli, int root, struct txn_ent
                 .command = PLAN_PUT, .given = e->path, .warn = forewarn};
         CLEANUP(review_freep) struct review *review = nullptr;
         struct cli_problem p = CLI_NO_PROBLEM;
+        const bool compares = cli->json || cli->message;
 
-        if (cli->json || e->set & TXN_SET_MODE) /* the file or the rules must be up to date */
+        if (compares || e->set & TXN_SET_MODE) /* the file or the rules must be up to date */
                 p = submit_try_catch_up(cli);
         if (p.exit == 0)
                 p = review_open(cli, root, options, &review);
@@ -91,8 +92,8 @@ static struct cli_problem submit(const struct cli *cli, int root, struct txn_ent
                 p = put_entry_inherit(review, e);
         if (p.exit != 0)
                 return p;
-        *ret_changed = !cli->json || !is_unchanged(review, e);
-        if (!*ret_changed) /* the condition may still fail */
+        *ret_changed = !compares || !is_unchanged(review, e);
+        if (!*ret_changed && cli->json) /* the condition may still fail */
                 return submit_entries(cli, e, 1, true, nullptr);
         CLEANUP(plan_freep)
         struct plan *plan = plan_new(review, (struct plan_options){.is_step = true});
@@ -136,7 +137,7 @@ static int cli_put(struct cli *cli) {
         json_auto_t *report = json_pack("{s:b, s:s?}", "changed", changed, "position", position);
         if (cli->json)
                 cli_print_json(report);
-        receipt_print(cli, position);
+        receipt_print(cli, position, !changed);
         return 0;
 }
 

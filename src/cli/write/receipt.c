@@ -38,7 +38,9 @@ struct cli_problem receipt_submit(const struct cli *cli, struct plan *plan,
         return p;
 }
 
-void receipt_print(const struct cli *cli, const char *position) {
+void receipt_print(const struct cli *cli, const char *position, bool found_nothing) {
+        if (found_nothing && cli->message)
+                (void)cli_fail(cli, 0, "nothing changed, so the message was not recorded");
         if (position)
                 (void)cli_done(cli, "Position: %s", position); /* returns 0 */
 }

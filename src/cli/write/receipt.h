@@ -16,5 +16,6 @@ struct receipt_place {
 struct cli_problem receipt_submit(const struct cli *cli, struct plan *plan,
                                   struct receipt_place place, char **position);
 
-/* One line on standard output, unless the position is NULL or --json was given. */
-void receipt_print(const struct cli *cli, const char *position);
+/* One line on standard output, unless the position is NULL or --json was given. If the command
+ * has found nothing to change, it says on standard error that its message was not recorded. */
+void receipt_print(const struct cli *cli, const char *position, bool found_nothing);

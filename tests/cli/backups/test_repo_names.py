@@ -163,6 +163,21 @@ def an_exact_restore_changes_nothing_unasked(t):
 
 
 @test
+def an_exact_restore_tells_of_rules_and_takes_a_message(t):
+    d, r = site(t)
+    r.backup('--name', 'mark')
+    restore = 'restore', 'mark', '/app/certs', '--exact'
+    shell(d, 'touch app/certs/new')
+    assert 'rules' not in r.run(*restore, '-m', 'back').stderr
+    assert 'message: back' in d.coterie('changes', '-n', 1).stdout
+    says(r.run('restore', 'mark', '--to', t.dir / 'x', '-m', 'back', status=2), 'only --exact')
+    d.coterie('rule', 'add', 'keys', 'mode', '/app/certs/key', 'file=0400', '--fix')
+    done = r.run(*restore, '-m', 'again')
+    says(done, 'path rules give 1 path another', 'was not recorded')
+    assert 'except for what path rules force' in done.stdout, done.stdout
+
+
+@test
 def a_damaged_backup_changes_nothing(t):
     d, r = site(t)
     r.backup('--name', 'mark')

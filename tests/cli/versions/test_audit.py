@@ -103,14 +103,16 @@ def each_command_leaves_its_message(t):
     job(d, 'mkdir $BASE/src; touch $BASE/src/{.a,z}')
     job(d, 'coterie apply $BASE/src --to app -m "commit 1"')
     applied = now(d)
-    job(d, 'echo 1 | coterie put app/z -m one --message two')
+    eq(job(d, 'echo 1 | coterie put app/z -m one --message two'), '')
     done = d.coterie('undo', d.mnt / 'app', '--yes', '--change', now(d), '-mundone', '--json')
     eq(json.loads(done.stdout)['undone']['message'], 'one\ntwo')
     job(d, 'mv app/z app/y')
     job(d, f'coterie revert app --to {applied} -m "only a rename"')
     job(d, 'coterie put a -m first; coterie put b; coterie put c -m second')
-    job(d, 'coterie apply $BASE/src --to app -m "changes nothing"')
-    job(d, 'coterie apply $BASE/src --to dry -m "a dry run" --dry-run')
+    for command in 'apply $BASE/src --to app', 'put a', 'put a --json':
+        assert 'was not recorded' in job(d, f'coterie {command} -m "changes nothing"'), command
+        eq(job(d, f'coterie {command}'), '')
+    eq(job(d, 'coterie apply $BASE/src --to dry -m "a dry run" --dry-run'), '')
     job(d, 'coterie put app/z --if-absent -m fails', 5)
     wanted = ['first\nsecond', 'only a rename', None, 'undone', 'one\ntwo', 'commit 1']
     eq(messages(d), wanted)
