@@ -95,7 +95,7 @@ static void hook_replaced(void *ctx, struct state *old, uint64_t lost_ino) {
         fs_replaced(d->fs, old, lost_ino);
         fuse_edge_replaced(atomic_load(&d->edge), old->tree, engine_state(d->engine)->tree);
         images_replaced(d->admin.images);
-        audit_replaced(d->admin.audit, engine_state(d->engine)->tree);
+        audit_replaced(d->admin.audit, old->tree, engine_state(d->engine)->tree);
         extension_replaced(&d->extension);
         feed_replaced(d->feed, engine_position(d->engine));
         herald_lost(atomic_load(&d->herald));

@@ -19,6 +19,7 @@
 #define WAITING_MAX     256u /* lines that only the daemon's log has so far */
 #define RETRY_MS        1000
 #define CONF_NAME       "corosync.conf"
+#define FORCED          "forced a quorum without "
 
 struct audit_line {
         struct audit *audit;
@@ -56,18 +57,27 @@ static void line_free(void *line) {
         free(line);
 }
 
+static void queue_line(struct audit *a, struct audit_line *x) {
+        HOLD(&a->lock);
+
+        x->audit = a;
+        g_queue_push_tail(&a->lines, x);
+        waker_wake(a->wake);
+}
+
 /* Takes `deed`, which may be NULL. */
 static void add_line(struct audit *a, const struct op_caller *caller, char *deed) {
         if (!deed)
                 return;
         struct audit_line *x = NEW(struct audit_line);
-        x->audit = a;
         x->caller = *caller;
         x->deed = deed;
         env_system()->realtime(nullptr, &x->time.sec, &x->time.nsec);
-        HOLD(&a->lock);
-        g_queue_push_tail(&a->lines, x);
-        waker_wake(a->wake);
+        queue_line(a, x);
+}
+
+static bool is_audit_tag(const char *tag, size_t len) {
+        return len == strlen(AUDIT_TAG) && memcmp(tag, AUDIT_TAG, len) == 0;
 }
 
 /* --- operations */
@@ -92,11 +102,48 @@ static GPtrArray *read_changed_conf(struct audit *a, const struct tree *tree) {
         return audit_text_nodes(content);
 }
 
-void audit_replaced(struct audit *a, const struct tree *tree) {
+static void read_tree(struct audit *a, const struct tree *tree) {
         a->settings = *tree_settings(tree);
         a->conf = (struct attr){};
         g_clear_pointer(&a->members, g_ptr_array_unref);
         a->members = read_changed_conf(a, tree);
+}
+
+static bool is_own_forced_quorum(const struct audit *a, const struct clusterlog_entry *e) {
+        return e->node == a->cluster->net->ops->node_id(a->cluster->net) &&
+               is_audit_tag(e->tag, e->tag_len) &&
+               memmem(e->text, e->text_len, ": " FORCED, strlen(": " FORCED));
+}
+
+static bool has_line(const struct clusterlog *log, const struct clusterlog_entry *line) {
+        for (size_t i = 0; i < clusterlog_count(log); i++) {
+                const struct clusterlog_entry *e = clusterlog_at(log, i);
+                if (e->node == line->node && is_audit_tag(e->tag, e->tag_len) &&
+                    e->text_len == line->text_len && memcmp(e->text, line->text, e->text_len) == 0)
+                        return true;
+        }
+        return false;
+}
+
+/* The other lines of a side that has lost tell of changes that were discarded with them. */
+static void repeat_forced_quorums(struct audit *a, const struct clusterlog *old,
+                                  const struct clusterlog *log) {
+        for (size_t i = 0; i < clusterlog_count(old); i++) {
+                const struct clusterlog_entry *e = clusterlog_at(old, i);
+                if (!is_own_forced_quorum(a, e) || has_line(log, e))
+                        continue;
+                struct audit_line *x = NEW(struct audit_line);
+                x->caller =
+                        (struct op_caller){.uid = e->uid, .pid = e->pid, .facts.login = e->login};
+                x->time = e->last;
+                memcpy(x->text, e->text, MIN_OF(e->text_len, sizeof(x->text) - 1));
+                queue_line(a, x);
+        }
+}
+
+void audit_replaced(struct audit *a, const struct tree *old, const struct tree *tree) {
+        read_tree(a, tree);
+        repeat_forced_quorums(a, tree_log(old), tree_log(tree));
 }
 
 /* Whether a command has just made it on this node. The daemon itself sets up a new profile. */
@@ -131,7 +178,7 @@ struct audit *audit_new(const struct cluster *cluster, struct shared_state *stat
         a->cluster = cluster;
         a->wake = wake;
         (void)pthread_mutex_init(&a->lock, nullptr);
-        audit_replaced(a, shared_state_read(state)->tree);
+        read_tree(a, shared_state_read(state)->tree);
         shared_state_done_read(state);
         return a;
 }
@@ -148,8 +195,7 @@ void audit_free(struct audit *a) {
 /* --- writing */
 
 bool audit_is_line(const struct op *op) {
-        return op->kind == OP_LOG && op->log.tag_len == strlen(AUDIT_TAG) &&
-               memcmp(op->log.tag, AUDIT_TAG, op->log.tag_len) == 0;
+        return op->kind == OP_LOG && is_audit_tag(op->log.tag, op->log.tag_len);
 }
 
 static GQueue take_replies_if_last(struct audit *a) {
@@ -277,6 +323,6 @@ static bool begins_forcing(struct audit *a, int32_t pid) {
 void audit_forced_quorum(struct audit *a, const struct op_caller *caller, const char *absent) {
         if (!begins_forcing(a, caller->pid))
                 return;
-        add_line(a, caller, g_strdup_printf("forced a quorum without %s", absent));
+        add_line(a, caller, g_strdup_printf(FORCED "%s", absent));
         write_lines(a, nullptr);
 }

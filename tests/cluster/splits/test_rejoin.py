@@ -39,6 +39,8 @@ def applying_all_conflicts_takes_few_transactions(c):
     c.wait_primary([1, 2, 3], 60, synced=3)
     c.wait(lambda: len(json.loads(c.coterie(3, 'conflicts', '--json').stdout)) >= RECORDS, 60,
            'node 3 has its records')
+    c.wait(lambda: 'forced a quorum without node 1' in c.coterie(1, 'log').stdout, 20,
+           'the winner has the audit line')
     c.coterie(3, 'sync')
 
     before = c.status(3)['counters']['messages_sent']

@@ -22,7 +22,8 @@ void audit_free(struct audit *a);
 
 /* Under the state's write lock: an operation was applied, or the whole tree was replaced. */
 void audit_applied(struct audit *a, const struct engine_operation *o);
-void audit_replaced(struct audit *a, const struct tree *tree);
+/* This node's lines of forced quorums that only the old tree has are submitted again. */
+void audit_replaced(struct audit *a, const struct tree *old, const struct tree *tree);
 
 /* For what no operation does. These do not wait for the cluster. The caller holds no lock. */
 void audit_node_setting(struct audit *a, const struct op_caller *caller, const char *name,
