@@ -145,35 +145,12 @@ static void setting_done(void *ctx, const struct op_result *result) {
                 set_done(ctx, result->error);
 }
 
-struct mount_setting_call {
-        struct ctl_call *call;
-        struct op_caller caller;
-        char before[OPTION_TEXT_MAX];
-};
-
-static void mount_setting_done(void *ctx, errint_t error) {
-        cleanup_free struct mount_setting_call *m = ctx;
-        const struct command_targets *t = targets_of(m->call);
-        const char *name = ctl_call_word(m->call, 0);
-        char after[OPTION_TEXT_MAX];
-
-        mount_setting_text(t->settings, name, after, sizeof(after));
-        if (error == 0)
-                audit_node_setting(t->audit, &m->caller, name, m->before, after);
-        set_done(m->call, error);
-}
-
 static void set_of_mount(struct ctl_call *c, const char *name, const char *value) {
-        struct mount_setting_call *m = NEW(struct mount_setting_call);
+        const struct op_caller caller = caller_of(c);
         char reason[OPTIONS_REASON];
 
-        m->call = c;
-        m->caller = caller_of(c);
-        mount_setting_text(targets_of(c)->settings, name, m->before, sizeof(m->before));
-        if (mount_setting_set(targets_of(c)->settings, name, value, mount_setting_done, m, reason) == 0)
-                return;
-        free(m);
-        ctl_call_fail(c, CTL_USAGE, "%s", reason);
+        if (mount_setting_set(targets_of(c)->settings, &caller, name, value, set_done, c, reason) < 0)
+                ctl_call_fail(c, CTL_USAGE, "%s", reason);
 }
 
 static void set_replicated(struct ctl_call *c, const struct setting_info *info, const char *value) {

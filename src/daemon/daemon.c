@@ -324,7 +324,9 @@ static void release_stop_clients(struct daemon *d, errint_t error) {
 }
 
 static void make_admin(struct daemon *d) {
+        struct audit *audit = audit_new(&d->cluster, d->state, d->wake);
         struct mount_settings_config settings = {.options = d->options,
+                                                 .audit = audit,
                                                  .engine = d->engine,
                                                  .fs = d->fs,
                                                  .set_ack_timeout = daemon_set_patience,
@@ -345,7 +347,6 @@ static void make_admin(struct daemon *d) {
                                            .read_only = d->loaded.read_only,
                                            .heals = daemon_heals(d)};
         struct nodekeys *nodekeys = nodekeys_new(d->engine, d->net);
-        struct audit *audit = audit_new(&d->cluster, d->state, d->wake);
         const struct eraser_config eraser = {.cluster = &d->cluster,
                                              .state = d->state,
                                              .nodekeys = nodekeys,

@@ -5,6 +5,7 @@
 #include "base/disk_wait.h"
 #include "wiring.h"
 
+#include "admin/caller.h"
 #include "base/env.h"
 #include "base/failpoint.h"
 #include "base/io.h"
@@ -25,12 +26,19 @@
 
 /* --- running */
 
+static void reload(struct daemon *d, const struct signalfd_siginfo *info) {
+        struct op_caller sender = {.uid = info->ssi_uid, .pid = (int32_t)info->ssi_pid};
+
+        caller_identify(&sender);
+        mount_settings_reload(d->admin.settings, &sender);
+}
+
 static void handle_signal(struct daemon *d, int fd) {
         struct signalfd_siginfo info;
 
         while (read(fd, &info, sizeof(info)) == (ssize_t)sizeof(info)) {
                 if (info.ssi_signo == SIGHUP)
-                        mount_settings_reload(d->admin.settings);
+                        reload(d, &info);
                 else
                         daemon_request_stop(d, 0);
         }

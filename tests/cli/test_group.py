@@ -339,6 +339,8 @@ def reload_lets_others_in(t):
     d.signal(signal.SIGHUP)
     wait_until(lambda: stat.S_IMODE(socket_of(d).st_mode) == 0o600 and socket_of(d).st_gid != OTHER, 100, 'closed again')
     eq((socket_of(d).st_gid, asked(d, 'status', who=member(more=(OTHER,))).split(':')[0]), (0, 'PermissionError'))
+    line = "pid %d: changed this node's setting control_group" % os.getpid()
+    wait_until(lambda: d.log.read_text().count(line) == 2 and line in d.coterie('log').stdout, 100, 'audited')
     eq(d.coterie('set', 'control_group=0', check=False).returncode, 2)
 
 

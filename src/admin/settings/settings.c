@@ -146,15 +146,26 @@ static bool concerns_level(const char *name) {
                strcmp(name, "padding") == 0;
 }
 
-struct level_change {
+struct option_change {
         struct mount_settings *s;
         struct option_value before[4];
+        struct op_caller caller;
+        const char *name;
+        char old_text[OPTION_TEXT_MAX], new_text[OPTION_TEXT_MAX];
         void (*done)(void *ctx, errint_t error);
         void *ctx;
 };
 
+static void finish_change(struct option_change *c, errint_t error) {
+        record_all(c->s);
+        if (error == 0)
+                audit_node_setting(c->s->config.audit, &c->caller, c->name, c->old_text, c->new_text);
+        c->done(c->ctx, error);
+        free(c);
+}
+
 static void level_changed(void *ctx, errint_t error) {
-        struct level_change *c = ctx;
+        struct option_change *c = ctx;
         struct options *o = c->s->config.options;
 
         if (error < 0) {
@@ -166,19 +177,22 @@ static void level_changed(void *ctx, errint_t error) {
                 (void)pthread_mutex_unlock(&c->s->lock);
         }
         apply_bounds(c->s);
-        record_all(c->s);
-        c->done(c->ctx, error);
-        free(c);
+        finish_change(c, error);
 }
 
-errint_t mount_setting_set(struct mount_settings *s, const char *name, const char *value, void (*done)(void *ctx, errint_t error),
-                           void *ctx, char reason[OPTIONS_REASON]) {
+errint_t mount_setting_set(struct mount_settings *s, const struct op_caller *caller, const char *name, const char *value,
+                           void (*done)(void *ctx, errint_t error), void *ctx, char reason[OPTIONS_REASON]) {
+        const struct option_info *info = options_find(name);
         struct options *o = s->config.options;
-        struct level_change *c = NEW(struct level_change);
+        struct option_change *c = NEW(struct option_change);
 
         (void)pthread_mutex_lock(&s->lock);
-        *c = (struct level_change){.s = s, .before = {o->sync_level, o->sync_method, o->direct, o->padding}, .done = done, .ctx = ctx};
+        *c = (struct option_change){.s = s, .before = {o->sync_level, o->sync_method, o->direct, o->padding}, .done = done, .ctx = ctx};
+        c->caller = *caller;
+        c->name = info->name;
+        options_text(o, info, c->old_text, sizeof(c->old_text));
         errint_t error = options_set(o, name, value, reason);
+        options_text(o, info, c->new_text, sizeof(c->new_text));
         if (error == 0)
                 value_of(o, name)->by_command = true;
         struct engine_level level = {.level = (enum sync_level)o->sync_level.number,
@@ -198,7 +212,6 @@ errint_t mount_setting_set(struct mount_settings *s, const char *name, const cha
                 engine_set_level(s->config.engine, &level, level_changed, c);
                 return 0;
         }
-        free(c);
         engine_set_commit_interval(s->config.engine, interval);
         apply_bounds(s);
         s->config.set_ack_timeout(s->config.ctx, ack_timeout_ms);
@@ -206,8 +219,7 @@ errint_t mount_setting_set(struct mount_settings *s, const char *name, const cha
         struct store *store = engine_store(s->config.engine);
         store->ops->set_barrier_bytes(store, bytes);
         log_set_level((enum log_level)(LOG_LEVEL_ERROR + log_level));
-        record_all(s);
-        done(ctx, 0);
+        finish_change(c, 0);
         return 0;
 }
 
@@ -238,7 +250,7 @@ static void tell_of_the_rest(struct mount_settings *s, const struct options *fre
         }
 }
 
-static void reload_control_group(struct mount_settings *s, struct options *fresh) {
+static void reload_control_group(struct mount_settings *s, const struct op_caller *caller, struct options *fresh) {
         struct option_value *now = &s->config.options->control_group;
         const bool changed = strcmp(now->text, fresh->control_group.text) != 0;
 
@@ -251,6 +263,7 @@ static void reload_control_group(struct mount_settings *s, struct options *fresh
         fresh->control_group = before;
         (void)pthread_mutex_unlock(&s->lock);
         s->config.control_group_reloaded(s->config.ctx, changed);
+        audit_node_setting(s->config.audit, caller, CONTROL_GROUP, before.text, now->text);
 }
 
 /* A mistyped name must not lock out the group that has access now. */
@@ -271,7 +284,7 @@ static void forget_commands(struct mount_settings *s, struct options *fresh) {
         record_all(s);
 }
 
-void mount_settings_reload(struct mount_settings *s) {
+void mount_settings_reload(struct mount_settings *s, const struct op_caller *caller) {
         struct options fresh;
         char reason[OPTIONS_REASON];
 
@@ -288,14 +301,14 @@ void mount_settings_reload(struct mount_settings *s) {
                 if (strcmp(before, after) == 0)
                         continue;
                 log_notice("configuration: %s changed from %s to %s", settings[i].name, before, after);
-                error = mount_setting_set(s, settings[i].name, after, reloaded, (void *)(uintptr_t)settings[i].name, reason);
+                error = mount_setting_set(s, caller, settings[i].name, after, reloaded, (void *)(uintptr_t)settings[i].name, reason);
                 if (error < 0)
                         log_error("configuration: %s", reason);
         }
         if (error == 0) {
                 forget_commands(s, &fresh);
                 apply_bounds(s);
-                reload_control_group(s, &fresh);
+                reload_control_group(s, caller, &fresh);
                 tell_of_the_rest(s, &fresh);
         }
         options_done(&fresh);

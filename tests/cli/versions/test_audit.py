@@ -2,6 +2,7 @@
 import json
 import os
 import re
+import signal
 import sqlite3
 import subprocess
 from contextlib import closing
@@ -226,6 +227,16 @@ def rules_settings_and_forgets_leave_a_line(t):
         end()
         d.start()
     eq((audit_lines(d), re.findall('audit: (.*)', d.log.read_text())), (lines, lines))
+
+
+@test
+def a_reload_leaves_a_line(t):
+    d = t.daemon()
+    d.coterie('set', 'gather_time=123ms')
+    d.signal(signal.SIGHUP)
+    wait_until(lambda: len(audit_lines(d)) == 2, 100, 'the line')
+    line = audit_lines(d)[1]
+    assert f"pid {os.getpid()}: changed this node's setting gather_time from 123ms" in line, line
 
 
 @test
