@@ -585,6 +585,11 @@ def a_users_lock_keeps_that_users_other_jobs_out(t):
                        ('sites/shop/../blog', 'not in a directory'), ('sites/', 'denied'),
                        (f'coterie.user.{USER + 9}:sites:blog', 'only root')):
         assert says in s.user(f'coterie lock {name} -- true', 1), name
+    s.root('mkdir sites/vacant')
+    for name, is_advised in ('sites/blog', False), ('sites/', False), ('sites/vacant', True):
+        eq('rule add' in s.user(f'coterie lock {name} -- true', 1), is_advised, name)
+    assert f'coterie.user.{USER}:sites:shop' in s.root(f'coterie lock {s.shop} -- true', 2)
+    assert 'coterie.user' not in s.root('coterie lock sites/vacant -- true', 2)
     assert 'too long' in s.user(f'coterie lock sites/shop/{"x" * 250} -- true', 2)
     for path in '/sites/shop/../blog', '/sites/shop/', '':
         eq(s.ask('lease', path, 1000, 0)[0], 1, path)
@@ -597,6 +602,23 @@ def a_users_lock_keeps_that_users_other_jobs_out(t):
         s.grant(uid=USER + 9)
         s.user('coterie lock sites/shop/index -- true', 1)
         s.sh('coterie lock sites/shop -- true', 0, **{**AS_USER, 'user': USER + 9})
+
+
+@test
+def a_users_lease_shows_no_private_name(t):
+    s = Site(t).grant()
+    s.user('mkdir -m 700 sites/shop/closed; mkdir sites/shop/closed/se:cret')
+    stranger = {**AS_USER, 'user': USER + 9}
+    with s.connection() as private, s.connection() as public:
+        for held, path in (private, '/sites/shop/closed/se:cret'), (public, '/sites/shop/closed'):
+            send_request(held, 'lease', path, 60000, 0)
+            eq(read_reply(held)[0], 0)
+        for command in 'cat .coterie/locks', 'coterie locks --json':
+            said = s.sh(command, 0, **stranger)
+            eq(('cret' in said, f'"coterie.user.{USER}"' in said, 'shop:closed"' in said),
+               (False, True, True), said)
+        for said in s.user('coterie locks'), s.root('coterie locks'):
+            assert 'closed:se%3Acret' in said, said
 
 
 @test
