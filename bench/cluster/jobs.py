@@ -45,7 +45,7 @@ def make_sources(sources: Path) -> None:
 
 
 def operations(contender: Filesystem) -> int:
-    return contender.sequence() if isinstance(contender, Coterie) else 0
+    return int(contender.sequence()) if isinstance(contender, Coterie) else 0
 
 
 def measure(contender: Filesystem, row: Row, sources: Path, result: Result) -> None:

@@ -6,9 +6,9 @@
 #include "common/nodes.h"
 #include "common/times.h"
 #include "common/unified.h"
+#include "core/xattr_list.h"
 #include "folding.h"
 #include "repo/inode_writer.h"
-#include "core/xattr_list.h"
 #include <inttypes.h>
 #include <sys/stat.h>
 

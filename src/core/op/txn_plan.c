@@ -2,9 +2,9 @@
 #include "txn_plan.h"
 
 #include "core/discarded.h"
+#include "core/xattr_list.h"
 #include "rule/rule_apply.h"
 #include "rule/rule_set.h"
-#include "core/xattr_list.h"
 
 #include <glib.h>
 

@@ -41,7 +41,8 @@ static enum delegation_verdict judge_xattr(const struct xattr *x, uint32_t mode)
         if (!(is_named(x, ACL_ACCESS) && !S_ISLNK(mode)) &&
             !(is_named(x, ACL_DEFAULT) && S_ISDIR(mode)))
                 return DELEGATION_ROOTS_XATTR;
-        return acl_check(x->value, x->value_len) == 0 ? DELEGATION_PERMITTED : DELEGATION_INVALID_ACL;
+        return acl_check(x->value, x->value_len) == 0 ? DELEGATION_PERMITTED
+                                                      : DELEGATION_INVALID_ACL;
 }
 
 static enum delegation_verdict judge_xattrs(const uint8_t *xattrs, size_t len, uint32_t mode) {

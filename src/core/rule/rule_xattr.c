@@ -1,6 +1,6 @@
 /* rule_xattr.c: reserved extended attributes, and what rules need to know about the others. */
-#include "rule_set.h"
 #include "core/xattr_list.h"
+#include "rule_set.h"
 
 #include <stdio.h>
 

@@ -1,4 +1,5 @@
-/* ranges.h: sets of locked or allocated byte ranges, each a GArray of struct range in no particular order.
+/* ranges.h: sets of locked or allocated byte ranges, each a GArray of struct range in no particular
+ * order.
  *
  * Private to fs. The caller protects the arrays. */
 #pragma once

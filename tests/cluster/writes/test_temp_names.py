@@ -167,7 +167,8 @@ def the_quorum_is_lost_before_the_rename(c):
     c.script('heal')
     c.wait_primary(ALL, 60, synced=3)
     os.rename(one / 'kept.tmp.1', one / 'kept')
-    eq({p.name: p.read_text() for p in two.iterdir()}, {'f': 'old', 'kept': 'kept', 'meanwhile': 'x'})
+    eq({p.name: p.read_text() for p in two.iterdir()},
+       {'f': 'old', 'kept': 'kept', 'meanwhile': 'x'})
 
 
 def rename_in_a_stall(c, three):
