@@ -49,9 +49,10 @@ static char *update_paths(struct worker *w) {
         if (!w->changes.stirred && !w->reading.wanted && json_equal(named, w->named) &&
             (position_cmp(v->position, v->read_at) == 0 || !chore_is_due(&w->reading)))
                 return NULL;
-        /* The event of a call on this node can come before the kernel has ended the call. The
-         * directory then still shows its old times, but listing it waits for the call. */
-        recall_forget_directories(&v->recall);
+        changes_refresh_kernel(&w->changes, v->mountpoint);
+        /* The kernel's cache of a listing can lag behind that of the directory's ctime. */
+        if (!w->changes.stirred && !w->reading.wanted)
+                recall_forget_directories(&v->recall);
         problem = paths_resolve(d, v->mountpoint, &v->recall, &all);
         if (problem)
                 return problem;
