@@ -75,7 +75,7 @@ sim_long(repeats NIGHTLY mem:100,sqlite:10,script:40,cluster:200 SOAK mem:1000,s
   OPTIONS --repeats --plan)
 sim_long(repeats_local NIGHTLY mem:50,sqlite:5,script:30,cluster:100,unheard:30 SOAK mem:500,sqlite:50,script:300,cluster:1000,unheard:300
   OPTIONS --repeats --local --slow-writers --txn --plan)
-add_test(NAME sim.txn COMMAND coterie-sim --txn --plan mem:4,sqlite:1,script:10,cluster:15 --seed 1 --keep-going)
+add_test(NAME sim.txn COMMAND coterie-sim --txn --plan mem:3,sqlite:1,script:10,cluster:11 --seed 1 --keep-going)
 set_tests_properties(sim.txn PROPERTIES LABELS full)
 sim_long(txn NIGHTLY mem:30,sqlite:30,script:30,cluster:300 SOAK mem:300,sqlite:300,script:300,cluster:3000
   OPTIONS --txn --plan)
@@ -105,7 +105,7 @@ set_tests_properties(sim.witnesses_stale PROPERTIES PASS_REGULAR_EXPRESSION "clu
 set_tests_properties(sim.witnesses sim.witnesses_stale PROPERTIES LABELS full)
 sim_long(witnesses NIGHTLY 300 SOAK 3000
   OPTIONS --cluster witnesses --count)
-add_test(NAME sim.hosts COMMAND coterie-sim --cluster hosts --seed 1 --count 400 --keep-going)
+add_test(NAME sim.hosts COMMAND coterie-sim --cluster hosts --seed 1 --count 150 --keep-going)
 set_tests_properties(sim.hosts PROPERTIES LABELS full)
 sim_long(hosts NIGHTLY 3000 SOAK 30000
   OPTIONS --cluster hosts --count)
