@@ -4,6 +4,7 @@
 #include <fcntl.h>
 #include <fnmatch.h>
 #include <glib.h>
+#include <limits.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -47,18 +48,31 @@ static bool has_common_form(const char *name) {
         return matches(PROXMOX, name) || matches(DPKG, name) || matches(ANSIBLE, name);
 }
 
-bool temp_is_common(const char *list, const struct temp_creation *c) {
-        if (list[0] == '\0' || !(c->flags & O_EXCL) || !has_common_form(c->name))
+/* Takes the first entry off the list. False: it is empty. */
+static bool next_entry(const char **list, char ret[NAME_MAX + 1]) {
+        const size_t n = strcspn(*list, ",");
+
+        if (**list == '\0')
                 return false;
-        g_auto(GStrv) words = g_strsplit(list, ",", -1);
-        return g_strv_contains((const char *const *)words, TEMP_NAMES_COMMON);
+        (void)snprintf(ret, NAME_MAX + 1, "%.*s", (int)n, *list); /* it fits */
+        *list += n + ((*list)[n] == ',');
+        return true;
+}
+
+bool temp_is_common(const char *list, const struct temp_creation *c) {
+        char entry[NAME_MAX + 1];
+
+        while (next_entry(&list, entry))
+                if (strcmp(entry, TEMP_NAMES_COMMON) == 0)
+                        return (c->flags & O_EXCL) && has_common_form(c->name);
+        return false;
 }
 
 bool temp_is_listed(const char *list, const char *name) {
-        g_auto(GStrv) patterns = g_strsplit(list, ",", -1);
+        char entry[NAME_MAX + 1];
 
-        for (char **p = patterns; *p; p++)
-                if (strcmp(*p, TEMP_NAMES_COMMON) != 0 && fnmatch(*p, name, 0) == 0)
+        while (next_entry(&list, entry))
+                if (strcmp(entry, TEMP_NAMES_COMMON) != 0 && fnmatch(entry, name, 0) == 0)
                         return true;
         return false;
 }

@@ -37,8 +37,6 @@ static void follow(struct fs *fs, struct temp *e, const struct tree *now, uint64
                 if (e->state == TEMP_LOCAL)
                         e->loss = "it was created in a history that the cluster discarded";
                 temp_set_state(e, now, TEMP_DONE);
-                if (e->loss) /* its close may come before the timer */
-                        atomic_store(&n->temp.failure, -ESTALE);
                 if (temp_by_ino(fs, n->ino) == e)
                         (void)g_hash_table_remove(fs->temps->by_ino, &n->ino);
         } else if (!tree_is_orphan(now, n->ino)) {

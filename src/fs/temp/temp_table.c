@@ -171,13 +171,19 @@ static void extract(struct temps *all, struct temp *e) {
         g_queue_unlink(&all->all, &e->link);
 }
 
+static errint_t failure_of_close(const struct temp *e) {
+        if (e->loss)
+                return -ESTALE;
+        return e->state == TEMP_ASIDE ? -EEXIST : 0;
+}
+
 void temp_set_state(struct temp *e, const struct tree *t, enum temp_state state) {
         struct node *n = e->node;
         struct op create = {.kind = OP_CREATE, .create.name = e->key.name};
         uint32_t owner = 0;
 
         e->state = state;
-        atomic_store(&n->temp.failure, state == TEMP_ASIDE ? -EEXIST : 0);
+        atomic_store(&n->temp.failure, failure_of_close(e));
         (void)pthread_mutex_lock(&n->lock);
         n->temp.overhead = state == TEMP_LOCAL ? tree_room_needed(t, &create, &owner) : 0;
         if (state != TEMP_LOCAL)
@@ -215,7 +221,6 @@ void temp_drop(struct fs *fs, struct tree *t, struct temp *e) {
                 (void)g_hash_table_remove(fs->temps->by_ino, &n->ino);
         g_queue_push_tail_link(&fs->temps->removed, &e->link);
         n->removed_here = unlinks;
-        atomic_store(&n->temp.failure, e->loss ? -ESTALE : 0);
         if (unlinks)
                 unlinked_keep(fs, t, n->ino);
 }

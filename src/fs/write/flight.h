@@ -67,7 +67,7 @@
 #include "base/invariant.h"
 #include "internal.h"
 
-#define FLIGHT_OWNED 6u /* a create has four, and an adopted file two names, content and xattrs */
+#define FLIGHT_OWNED 6u /* a create has four, and an adopted file its name, content and xattrs */
 #define FLIGHT_NAMED 2u /* an exchange names two files */
 
 enum flight_kind {
