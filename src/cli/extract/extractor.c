@@ -2,7 +2,6 @@
  *
  * A member whose name is taken is built under a temporary name and renamed once it is complete.
  * libarchive's own extraction cannot be used: it also installs files that it wrote only in part.
- * No path leads through a symlink, and a directory must still be the inode that was made.
  * Directories get their attributes last. Until then a new one has INODE_UNFINISHED, by which the
  * next run knows to finish it.
  *
@@ -14,6 +13,7 @@
 #include "base/io.h"
 #include "common/interrupt.h"
 #include "extract_batch.h"
+#include "extract_walk.h"
 #include "mounted/mounted.h"
 #include "repo/inode_writer.h"
 #include "txn/submit.h"
@@ -39,15 +39,12 @@ struct extractor {
         struct review *review;
         const char *below;
         enum extract_kind kind;
-        int top;
-        int lock;   /* each running extraction holds a shared flock on the top */
-        int latest; /* the directory at latest_path, or negative */
-        char *latest_path;
+        struct extract_walk walk;
+        int lock;                    /* each running extraction holds a shared flock on the top */
         struct extract_batch *batch; /* may be NULL */
         GPtrArray *deferred;         /* struct extract_item: the members in the batch, in order */
         GTree *directories;          /* path -> struct extract_item to finish, children first */
         GHashTable *failed;          /* set of the paths that were not extracted */
-        GHashTable *ids;             /* path -> struct inode_id */
         GHashTable *made;            /* set of the directories that this run has made */
         GHashTable *swept;           /* set of those that were searched for temporary names */
         struct extract_counts counts;
@@ -95,8 +92,8 @@ static int children_first(const void *a, const void *b, void *) {
         return strcmp(b, a);
 }
 
-static GHashTable *new_table(GDestroyNotify free_value) {
-        return g_hash_table_new_full(g_str_hash, g_str_equal, g_free, free_value);
+static GHashTable *new_set(void) {
+        return g_hash_table_new_full(g_str_hash, g_str_equal, g_free, nullptr);
 }
 
 struct extractor *extractor_new(struct review *review, const char *below, enum extract_kind kind) {
@@ -106,16 +103,14 @@ struct extractor *extractor_new(struct review *review, const char *below, enum e
                                 .review = review,
                                 .below = below,
                                 .kind = kind,
-                                .top = -1,
+                                .walk = extract_walk_new(),
                                 .lock = -1,
-                                .latest = -1,
                                 .deferred = g_ptr_array_new(),
                                 .directories =
                                         g_tree_new_full(children_first, nullptr, g_free, item_free),
-                                .failed = new_table(nullptr),
-                                .ids = new_table(g_free),
-                                .made = new_table(nullptr),
-                                .swept = new_table(nullptr)};
+                                .failed = new_set(),
+                                .made = new_set(),
+                                .swept = new_set()};
         (void)snprintf(x->temporary, sizeof(x->temporary), ".%s-%016" PRIx64,
                        kind == EXTRACT_ARCHIVE ? "load" : "restoring", env_random64(env_system()));
         return x;
@@ -129,13 +124,11 @@ void extractor_free(struct extractor *x) {
         g_ptr_array_unref(x->deferred);
         g_tree_unref(x->directories);
         g_hash_table_unref(x->failed);
-        g_hash_table_unref(x->ids);
         g_hash_table_unref(x->made);
         g_hash_table_unref(x->swept);
         g_free(x->failure_name);
         cleanup_fdp_(&x->lock);
-        cleanup_fdp_(&x->latest);
-        g_free(x->latest_path);
+        extract_walk_done(&x->walk);
         free(x);
 }
 
@@ -183,7 +176,7 @@ static void end_with(struct extractor *x, const struct extract_member *m, errint
 
 /* The top itself, not only a mount below it. */
 static bool is_unwritable(const struct extractor *x) {
-        cleanup_fd int fd = openat(x->top, ".", O_TMPFILE | O_WRONLY | O_CLOEXEC, 0600);
+        cleanup_fd int fd = openat(x->walk.top, ".", O_TMPFILE | O_WRONLY | O_CLOEXEC, 0600);
 
         return fd < 0 && (errno == EROFS || errno == ENOTCONN);
 }
@@ -210,97 +203,22 @@ static bool report(struct extractor *x, const struct extract_member *m, const ch
         return false;
 }
 
-/* The mount reports a unique rule as EEXIST. That becomes ENOTUNIQ if the name is not here. */
-static errint_t creation_error(int directory, const char *name, errint_t r) {
-        struct stat st;
-
-        if (r == -EEXIST && fstatat(directory, name, &st, AT_SYMLINK_NOFOLLOW) < 0)
-                return -ENOTUNIQ;
-        return r;
-}
-
 /* --- paths */
-
-static const char *last_name(const char *path) {
-        if (!path[1])
-                return ".";
-        return strrchr(path, '/') + 1;
-}
-
-static struct inode_id id_at(const struct extractor *x, const char *path) {
-        const struct inode_id *id = g_hash_table_lookup(x->ids, path);
-
-        return id ? *id : INODE_ANY;
-}
-
-/* Opens the deepest directory above the path that is still the very inode to which a walk has led
- * before; else the top. *ret_end is where its name ends in the path. */
-static int open_known_above(const struct extractor *x, const char *path, const char **ret_end) {
-        g_autofree char *above = g_strdup(path);
-        const struct inode_id *id = nullptr;
-        struct stat st;
-
-        while (!id && path_go_up(above) && above[1])
-                id = g_hash_table_lookup(x->ids, above);
-        cleanup_fd int fd = id ? mounted_jump(x->top, above, strlen(above)) : -1;
-        if (fd >= 0 && fstat(fd, &st) == 0 && st.st_ino == id->ino && st.st_uid == id->uid) {
-                *ret_end = path + strlen(above);
-                return steal_fd(&fd);
-        }
-        *ret_end = path;
-        return inode_open(x->top, ".", O_PATH | O_DIRECTORY, INODE_ANY);
-}
-
-/* Returns a descriptor of the directory that holds the path, or -errno. */
-static int walk_to_parent(const struct extractor *x, const char *path, bool create) {
-        const int flags = O_PATH | O_DIRECTORY;
-        const char *end = path;
-        int fd = open_known_above(x, path, &end);
-
-        while (fd >= 0 && (end = strchr(end + 1, '/'))) {
-                g_autofree char *above = g_strndup(path, (size_t)(end - path));
-                const char *name = last_name(above);
-                cleanup_fd int parent = fd;
-
-                fd = inode_open(parent, name, flags, id_at(x, above));
-                if (fd != -ENOENT || !create)
-                        continue;
-                if (mkdirat(parent, name, 0775) < 0)
-                        return creation_error(parent, name, -errno);
-                fd = inode_open(parent, name, flags, INODE_ANY);
-        }
-        return fd;
-}
-
-/* The same, but the latest directory serves again. */
-static int reopen_parent(struct extractor *x, const char *path, bool create) {
-        g_autofree char *parent = g_path_get_dirname(path);
-
-        if (x->latest < 0 || strcmp(parent, x->latest_path) != 0) {
-                cleanup_fdp_(&x->latest);
-                g_free(x->latest_path);
-                x->latest_path = g_steal_pointer(&parent);
-                x->latest = walk_to_parent(x, path, create);
-        }
-        if (x->latest < 0)
-                return x->latest;
-        const int fd = fcntl(x->latest, F_DUPFD_CLOEXEC, 0);
-        return fd < 0 ? -errno : fd;
-}
 
 /* A backup never replaces a directory. */
 static int open_parent(struct extractor *x, const char *path, bool create) {
         if (x->kind == EXTRACT_BACKUP)
-                return reopen_parent(x, path, create);
-        return walk_to_parent(x, path, create);
+                return extract_walk_again(&x->walk, path, create);
+        return extract_walk_to_parent(&x->walk, path, create);
 }
 
 static int open_path(void *extractor, const char *path) {
-        cleanup_fd int parent = open_parent(extractor, path, false);
+        struct extractor *x = extractor;
+        cleanup_fd int parent = open_parent(x, path, false);
 
         if (parent < 0)
                 return parent;
-        return inode_open(parent, last_name(path), O_PATH, id_at(extractor, path));
+        return inode_open(parent, extract_last_name(path), O_PATH, extract_walk_id(&x->walk, path));
 }
 
 /* Removes the temporary names of killed runs from the path's directory, before its first member. */
@@ -451,13 +369,13 @@ static bool make_inode(struct extract_writing *w) {
                 w->item->id = INODE_NONE;
         if (r == 0 || r == -ECANCELED)
                 return r == 0;
-        return report(w->x, m, w->failure, creation_error(w->dir, w->name, r));
+        return report(w->x, m, w->failure, extract_creation_error(w->dir, w->name, r));
 }
 
 static bool make_link(struct extract_writing *w) {
         struct extractor *x = w->x;
         const struct extract_member *m = &w->item->member;
-        const char *name = last_name(m->link_to);
+        const char *name = extract_last_name(m->link_to);
         struct stat st;
 
         if (g_hash_table_contains(x->failed, m->link_to))
@@ -467,9 +385,10 @@ static bool make_link(struct extract_writing *w) {
                 return report(x, m, "cannot find its link target", parent < 0 ? parent : -errno);
         if (m->size > 0 && m->size != (uint64_t)st.st_size) /* pax lets it repeat the content */
                 return report(x, m, "it is a hard link, but differs from its target", 0);
-        w->item->id = id_at(x, m->link_to);
+        w->item->id = extract_walk_id(&x->walk, m->link_to);
         const errint_t r = inode_link(parent, name, w->item->id, w->dir, w->name);
-        return r == 0 || report(x, m, "cannot be linked", creation_error(w->dir, w->name, r));
+        return r == 0 ||
+               report(x, m, "cannot be linked", extract_creation_error(w->dir, w->name, r));
 }
 
 static bool is_directory(const struct extract_member *m) {
@@ -486,7 +405,7 @@ static bool may_show_unfinished(const struct extractor *x, const struct extract_
 
 static bool install(struct extract_writing *w) {
         const struct extract_member *m = &w->item->member;
-        const char *name = last_name(m->path);
+        const char *name = extract_last_name(m->path);
         struct stat old;
         const bool is_taken = fstatat(w->dir, name, &old, AT_SYMLINK_NOFOLLOW) == 0;
         const bool is_in_place = !is_taken && may_show_unfinished(w->x, m);
@@ -504,7 +423,7 @@ static bool install(struct extract_writing *w) {
                 const errint_t r = inode_install(w->dir, w->name, name, how);
                 const char *what =
                         is_taken ? "cannot replace the existing file" : "cannot be created";
-                good = r == 0 || report(w->x, m, what, creation_error(w->dir, name, r));
+                good = r == 0 || report(w->x, m, what, extract_creation_error(w->dir, name, r));
         }
         remove_on_signal(w, nullptr);
         return good;
@@ -529,7 +448,7 @@ static bool record(struct extractor *x, struct extract_item *taken, bool good) {
         if (!good && x->kind == EXTRACT_BACKUP && is_directory(m))
                 item->id = INODE_NONE;
         if (good || item->id.ino == INODE_NONE.ino)
-                g_hash_table_insert(x->ids, g_strdup(m->path),
+                g_hash_table_insert(x->walk.ids, g_strdup(m->path),
                                     g_memdup2(&item->id, sizeof(item->id)));
         if (!good) {
                 g_hash_table_add(x->failed, g_strdup(m->path));
@@ -550,8 +469,9 @@ static gboolean finish_directory(void *path, void *item, void *extractor) {
         cleanup_fd int dir = open_parent(x, path, false);
         struct extract_writing w = {.x = x, .item = item, .dir = dir};
         const struct inode_spec spec = spec_of(&w);
-        const errint_t r =
-                dir < 0 ? dir : inode_update(dir, last_name(path), id_at(x, path), &spec);
+        const errint_t r = dir < 0 ? dir
+                                   : inode_update(dir, extract_last_name(path),
+                                                  extract_walk_id(&x->walk, path), &spec);
 
         if (r < 0)
                 (void)report(x, &w.item->member, "cannot set its attributes", r);
@@ -563,10 +483,11 @@ static gboolean finish_directory(void *path, void *item, void *extractor) {
 /* Identifies the inode that the transaction has made for a member. */
 static bool find_committed(struct extractor *x, struct extract_item *item) {
         const struct extract_member *m = &item->member;
-        cleanup_fd int dir = reopen_parent(x, m->path, false); /* only root can swap names here */
+        cleanup_fd int dir =
+                extract_walk_again(&x->walk, m->path, false); /* only root can swap names here */
         struct stat st;
 
-        if (dir < 0 || fstatat(dir, last_name(m->path), &st, AT_SYMLINK_NOFOLLOW) < 0)
+        if (dir < 0 || fstatat(dir, extract_last_name(m->path), &st, AT_SYMLINK_NOFOLLOW) < 0)
                 return report(x, m, "cannot be created", dir < 0 ? dir : -errno);
         item->id = (struct inode_id){.ino = st.st_ino, .uid = st.st_uid};
         item->is_new = S_ISDIR(st.st_mode);
@@ -577,7 +498,7 @@ static void commit_members(struct extractor *x) {
         const bool applied = x->batch && extract_batch_commit(x->batch);
 
         if (applied && x->kind == EXTRACT_ARCHIVE)
-                cleanup_fdp_(&x->latest);
+                cleanup_fdp_(&x->walk.latest);
         for (guint i = 0; i < x->deferred->len; i++) {
                 struct extract_item *item = x->deferred->pdata[i];
                 bool good = false;
@@ -602,7 +523,7 @@ static bool commit_directories(struct extractor *x) {
                 return false;
         for (const GSList *l = items; l; l = l->next) {
                 const struct extract_member *m = &((struct extract_item *)l->data)->member;
-                struct inode_id *id = g_hash_table_lookup(x->ids, m->path);
+                struct inode_id *id = g_hash_table_lookup(x->walk.ids, m->path);
                 id->uid = m->node.uid;
                 g_tree_remove(x->directories, m->path);
         }
@@ -649,7 +570,7 @@ bool extractor_review(struct extractor *x, const struct extract_member *member) 
 
 void extractor_begin(struct extractor *x, int directory, bool is_new) {
         PRE(review_has_passed(x->review));
-        x->top = directory;
+        x->walk.top = directory;
         x->lock = openat(directory, ".", O_RDONLY | O_CLOEXEC);
         (void)flock(x->lock, LOCK_SH | LOCK_NB); /* at worst, another run makes a member fail */
         x->batch = extract_batch_new(x->review, directory, open_path, x);
