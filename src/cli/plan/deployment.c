@@ -10,6 +10,7 @@
 
 constexpr size_t LOSSES_SHOWN = 10;
 constexpr uint32_t EXECUTE = S_IXUSR | S_IXGRP | S_IXOTH;
+constexpr uint32_t WRITE = S_IWUSR | S_IWGRP | S_IWOTH;
 constexpr uint32_t SET_ID = S_ISUID | S_ISGID;
 
 /* As in rsync, repeated options add up. */
@@ -110,6 +111,14 @@ static bool may_keep_set_id(const struct txn_node *kept, const struct txn_node *
                (!is_anothers(source) || source->uid == now->uid);
 }
 
+/* For --restrict. If the source also shuts out a reader, the path takes all of its rights. */
+static uint32_t limit_writing(uint32_t mode, uint32_t source) {
+        mode &= source | ~WRITE;
+        if (S_ISDIR(mode))
+                return mode | (source & S_ISVTX);
+        return mode & (source | ~SET_ID);
+}
+
 struct txn_node deployment_keep(const struct deployment *d, const struct txn_node *source,
                                 const struct txn_node *now) {
         struct txn_node kept = *source;
@@ -122,6 +131,8 @@ struct txn_node deployment_keep(const struct deployment *d, const struct txn_nod
                 if (!may_keep_set_id(&kept, source, now))
                         mode &= source->mode | ~SET_ID;
         }
+        if (d->restricts)
+                mode = limit_writing(mode, source->mode);
         mode &= changed_mode(d, mode);
         if (mode & ~now->mode & S_IXGRP)
                 rights_let_readers_execute(d->arena, &kept);

@@ -1,9 +1,9 @@
 /* deployment.h: which rights a path gets from `apply` and `load`.
  *
  * The modes and owners of a checkout are those of whoever made it. So a path that exists keeps its
- * own, apart from the execute bits and what the user names with --owner or takes away with --chmod.
- * Only --expose copies wider rights. A source that is more private may be meant so, or come from a
- * strict umask, and the user has to say which: --restrict, or --keep-rights.
+ * own, apart from the execute bits and what the user names with --owner or takes away with --chmod
+ * or --restrict. Only --expose copies wider rights. A source that is more private may be meant so,
+ * or come from a strict umask, and the user has to say which: --restrict, or --keep-rights.
  *
  * Private to plan. States with new xattrs point into the arena. Main thread only. */
 #pragma once

@@ -23,7 +23,8 @@ static const struct plan_policy policies[] = {
         [PLAN_PUT] = {.skips = NAMED,
                       .origin_entitles = true,
                       .origin = "with that --mode",
-                      .remedy = "a path rule overrides --mode or the owner; choose another path"},
+                      .remedy = "a path rule overrides --mode or the owner; name the rule's owner "
+                                "with --owner, or choose another path"},
         [PLAN_APPLY] = {.skips = NEXT_RING,
                         .deploys = true,
                         .takes_rights = true,
@@ -44,7 +45,8 @@ static const struct plan_policy policies[] = {
         [PLAN_RESTORE] = {.skips = RESTORES,
                           .extracts = true,
                           .origin = "in the backup",
-                          .remedy = "restore --to a new directory outside the tree instead"},
+                          .remedy = "restore --to a private directory outside the tree instead, as "
+                                    "from `mktemp -d`"},
         [PLAN_RESTORE_EXACT] = {.skips = RESTORES,
                                 .origin = "in the backup",
                                 .remedy = "leave those paths out with --exclude, or restore --to a "

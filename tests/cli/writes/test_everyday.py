@@ -92,6 +92,14 @@ SERVICES = {
                           'deploy; is $T/index.html "root:root 600"; settled deploy',
     'opening on purpose': 'closed; checkout 022 new; deploy --expose; '
                           'reads guest $T/index.html new',
+    'taking the permission to write away':
+        'public; chmod 777 $T/css; chmod 666 $T/index.html; chmod u+s $T/run.sh; '
+        'setfacl -m u:alice:rw $T/css/main.css; checkout 022 new; deploy --restrict; serves new; '
+        'is $T/css "root:root 755"; is $T/index.html "root:root 644"; '
+        'is $T/run.sh "root:root 755"; as alice test ! -w $T/css/main.css; '
+        'settled deploy --restrict',
+    'making a directory sticky': 'public; chmod 777 $T/css; checkout 022 new; chmod 1777 site/css; '
+                                 'deploy --restrict; is $T/css "root:root 1777"',
     'closing on purpose': 'public; checkout 022 new; deploy --chmod=o= --owner :www-data; '
                           'serves new; cannot_read guest $T/index.html',
 }
@@ -172,6 +180,9 @@ TOOLS = {
                         'is $T/index.html "root:www-data 644"',
     'put under a rule': 'handed_over; (umask 077; echo new | coterie put $T/index.html); '
                         'echo new | coterie put $T/css/main.css --mode 0644; serves new',
+    "a key for a rule's owner": 'handed_over; echo key >key; '
+                                'refused --owner coterie put $T/key --mode 0600 <key; '
+                                'coterie put $T/key --mode 0600 --owner deploy <key',
     'apply with --json': 'closed; checkout 022 old; deploy --json | jq -e ".changed == false"',
     'a source below a private directory': 'public; checkout 022 new; chmod 700 .; deploy; '
                                           'serves new',
