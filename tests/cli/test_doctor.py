@@ -278,7 +278,11 @@ def a_repository_that_hangs_is_reported(t):
     try:
         done = d.coterie('--timeout', '2s', 'doctor', '--json', '--backup-age', '1d',
                          '--repository', network.mnt / 'repo', check=False)
+        # Only for advice, it must not wait that long.
+        plain = d.coterie('--timeout', '1h', 'doctor', '--json',
+                          '--repository', network.mnt / 'repo', check=False)
     finally:
         network.signal(signal.SIGCONT)
-    (level, finding), = of(json.loads(done.stdout), 'backup')
-    eq((done.returncode, level, 'timed out' in finding), (1, 'fault', True), finding)
+    for run, wanted in (done, (1, 'fault')), (plain, (0, 'unseen')):
+        (level, finding), = of(json.loads(run.stdout), 'backup')
+        eq((run.returncode, level, 'timed out' in finding), (*wanted, True), finding)

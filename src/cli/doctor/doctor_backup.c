@@ -18,6 +18,8 @@
 
 constexpr char USUAL_REPOSITORY[] = "/var/backups/coterie";
 constexpr int64_t ADVISED_AGE_S = 26 * 3600; /* as in the alert CoterieBackupOld */
+/* Mere advice must not make a monitor's call of `doctor` time out. */
+constexpr uint64_t ADVICE_WAIT_MS = 2000;
 
 /* NULL if it is not known, as when an environment file may name another repository. */
 static char *timers_repository(void) {
@@ -73,12 +75,18 @@ static int print_last_good(void *search) {
         return 0;
 }
 
+static uint64_t search_timeout_ms(const struct doctor *d) {
+        if (arg_given(&d->cli->args, "--backup-age"))
+                return d->cli->timeout_ms;
+        return MIN_OF(d->cli->timeout_ms, ADVICE_WAIT_MS);
+}
+
 /* In a child, because a network mount can hang. */
 static void search(const struct doctor *d, struct backup_search *s) {
         json_auto_t *told = d->status ? doctor_ask(d, "image", "id") : nullptr;
         const struct child c = {.run = print_last_good,
                                 .ctx = s,
-                                .timeout_ms = d->cli->timeout_ms,
+                                .timeout_ms = search_timeout_ms(d),
                                 .output = s->text,
                                 .output_size = sizeof(s->text)};
         int status = -1;
@@ -134,6 +142,10 @@ static void report_search(struct doctor *d, const struct backup_search *s, bool 
                       "no backup was found: there is no repository in %s", shown);
         else if (level_of_error(-s->error) == LEVEL_UNSEEN)
                 found(d, unless_limited(d, LEVEL_UNSEEN), "backup", AS_ROOT, "%s", line);
+        else if (s->error == -ETIMEDOUT)
+                found(d, unless_limited(d, LEVEL_UNSEEN), "backup",
+                      "check its mount; to wait longer, give --backup-age and --timeout", "%s",
+                      line);
         else if (s->error < 0)
                 found(d, lack, "backup", "check the repository and its mount", "%s", line);
         else if (s->time == 0)
