@@ -71,10 +71,24 @@ count_questions() { echo "questions: $(grep -ci 'y/n]')"; }
 
 gone() { ! kill -0 "$1"; }
 
+# start_daemon [OPTION...]
 start_daemon() {
         coteried --standalone --db /var/lib/coterie/tree.db --log-size 1M --run-dir /run/coterie \
-                --log-file /run/coteried.log "$TREE"
+                --log-file /run/coteried.log "$@" "$TREE"
 }
+
+# Hands $APP over to the user "deploy", as the guide says. That user also owns ./site.
+hand_over() {
+        echo deploy:x:4200:4200::/:/bin/sh >>/etc/passwd
+        printf '%s\n' deploy:x:4200: operators:x:4201:deploy >>/etc/group
+        coterie stop >&2
+        start_daemon --control-group operators
+        mkdir -p "$APP"
+        install -d -o deploy -g deploy site
+        coterie rule add app mode /app owner=deploy group=deploy --fix >&2 || give_up 'no hand-over'
+}
+
+as_deploy() { setpriv --reuid deploy --regid deploy --init-groups "$@"; }
 
 # An earlier job has deployed the files a, b and c from ./src to $APP. Each says "old".
 deploy_app() {
