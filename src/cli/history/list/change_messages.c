@@ -13,14 +13,8 @@ static void take_message(void *messages, enum history_item kind, const char *, s
                 history_messages_add(messages, at.pos, text);
 }
 
-static bool has_other_version(const struct cli *cli) {
-        json_auto_t *status =
-                cli_ask_quietly(cli, cli->timeout_ms, 1, (const char *const[]){"status"});
-
-        return status && strcmp(cli_text(status, "version"), COTERIE_VERSION) != 0;
-}
-
-static int ask_messages(const struct recent *r, GTree *messages) {
+/* The changes are of use without their messages, so a failure is only a warning. */
+static void ask_messages(const struct recent *r, GTree *messages) {
         struct session *s = r->listing.session;
         /* The listing began there, so the daemon knows that position. */
         const char *since = r->listed_since.seq != 0 ? POSITION_WORD(r->listed_since) : "";
@@ -28,25 +22,21 @@ static int ask_messages(const struct recent *r, GTree *messages) {
 
         const bool quiet = s->quiet;
         s->aside = s->quiet = true;
-        int exit = session_ask(s, words, ARRAY_LEN(words), false, take_message, messages);
+        if (session_ask(s, words, ARRAY_LEN(words), false, take_message, messages) != 0)
+                (void)cli_fail(s->cli, 0,
+                               "coteried has not sent the messages of the changes; "
+                               "see `coterie doctor`");
         s->quiet = quiet;
-        /* A daemon of 0.10.0 has no messages. Otherwise, asking again prints the reason. */
-        if (exit != 0 && has_other_version(s->cli))
-                exit = 0;
-        else if (exit != 0)
-                exit = session_ask(s, words, ARRAY_LEN(words), false, take_message, messages);
         s->aside = false;
-        return exit;
 }
 
-int change_messages_fetch(const struct recent *r, GHashTable **ret) {
+GHashTable *change_messages_fetch(const struct recent *r) {
         g_autoptr(GTree) messages = history_messages_new();
         g_autoptr(GHashTable) previous = g_hash_table_new(nullptr, nullptr); /* by change */
-        const int exit = r->changes->len > 0 ? ask_messages(r, messages) : 0;
-
-        if (exit != 0)
-                return exit;
         GHashTable *texts = g_hash_table_new_full(nullptr, nullptr, nullptr, g_free);
+
+        if (r->changes->len > 0)
+                ask_messages(r, messages);
         for (guint i = 0; i < r->rows->len; i++) {
                 const struct row *row = r->rows->pdata[i];
                 struct user_change *c = g_hash_table_lookup(r->grouping.owners, row);
@@ -59,8 +49,7 @@ int change_messages_fetch(const struct recent *r, GHashTable **ret) {
                                     earlier ? g_strjoin("\n", earlier, text, nullptr)
                                             : g_strdup(text));
         }
-        *ret = texts;
-        return 0;
+        return texts;
 }
 
 /* Every line has the label, so that none can pass for a path or another change. */

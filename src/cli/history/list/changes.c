@@ -207,7 +207,6 @@ static int cli_changes(struct cli *cli) {
         SESSION(s, cli);
         char since[WHEN_TEXT], until[WHEN_TEXT];
         g_autofree char *patterns = nullptr;
-        g_autoptr(GHashTable) messages = nullptr;
         struct position ended_by = {};
         const uint64_t count = arg_number(&cli->args, "-n") ?: UINT_MAX;
         CLEANUP(recent_done)
@@ -228,10 +227,9 @@ static int cli_changes(struct cli *cli) {
         const bool asks_earlier = !since[0] || is_before(s.from, s.span.begin);
         if (exit == 0)
                 exit = recent_read(&r, (unsigned)MIN_OF(count, (uint64_t)UINT_MAX));
-        if (exit == 0)
-                exit = change_messages_fetch(&r, &messages);
         if (exit != 0)
                 return exit;
+        g_autoptr(GHashTable) messages = change_messages_fetch(&r);
         const bool begins_later = asks_earlier && r.changes->len < count;
         const bool incomplete = is_incomplete(&r, count);
         exit = cli->json ? print_json(&r, messages, begins_later, incomplete)

@@ -337,13 +337,10 @@ static int judge_alone(const struct recent *r, struct user_change *c, struct pos
         return exit;
 }
 
-/* A message that cannot be read is no reason to refuse the undo. */
 static json_t *undone_json(const struct recent *r, const struct user_change *c) {
         g_autoptr(GList) rows = list_change_rows(c);
-        g_autoptr(GHashTable) messages = nullptr;
+        g_autoptr(GHashTable) messages = change_messages_fetch(r);
 
-        if (change_messages_fetch(r, &messages) != 0)
-                return list_change_json(c, rows, nullptr);
         return list_change_json(c, rows, g_hash_table_lookup(messages, c));
 }
 
