@@ -19,6 +19,7 @@ void history_answer_messages(const struct history_sources *s, struct ctl_call *c
 void history_answer_recent(const struct history_sources *s, struct ctl_call *c);
 void history_answer_several(const struct history_sources *s, struct ctl_call *c);
 void history_answer_renames(const struct history_sources *s, struct ctl_call *c);
+void history_answer_links(const struct history_sources *s, struct ctl_call *c);
 void history_answer_known(const struct history_sources *s, struct ctl_call *c);
 void history_answer_content(const struct history_sources *s, struct ctl_call *c);
 void history_answer_contents(const struct history_sources *s, struct ctl_call *c);

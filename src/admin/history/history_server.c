@@ -47,6 +47,7 @@ static const struct query_kind {
         {"contents", 3, history_answer_contents, true},
         {"content-of", 7, history_answer_content_of, true},
         {"renames", 3, history_answer_renames},
+        {"links", 3, history_answer_links},
         {"hold", 2, answer_hold},
         {"release", 2, answer_hold},
         {"size", 1, answer_size},

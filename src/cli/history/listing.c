@@ -64,6 +64,12 @@ int listing_fetch_renames(struct history_listing *l) {
         return exit;
 }
 
+int listing_fetch_links(struct history_listing *l) {
+        const char *const words[] = {"links", "/"};
+
+        return session_ask(l->session, words, 2, false, take_item, l);
+}
+
 int listing_fetch_pruned(struct history_listing *l, const char *since) {
         const char *const words[] = {"pruned", l->session->path, since};
 

@@ -33,6 +33,8 @@ int listing_fetch(struct history_listing *l, const char *since);
 /* Likewise, but adds only the pruned paths. */
 int listing_fetch_pruned(struct history_listing *l, const char *since);
 int listing_fetch_renames(struct history_listing *l); /* also those that a save hides */
+/* The versions of files that had several names, in the whole tree, sorted by path. */
+int listing_fetch_links(struct history_listing *l);
 /* After listing_fetch since a position, or of all versions: sets their `after`. */
 int listing_add_results(struct history_listing *l);
 

@@ -214,6 +214,30 @@ def earlier_names_lose_what_the_file_held_and_no_more(t):
 
 
 @test
+def a_deleted_file_with_an_earlier_name_stays_and_is_named(t):
+    d = t.daemon(options=SMALL_LOG)
+    for top, file in (d.mnt / 'a', d.mnt / 'a'), (d.mnt / 'app', d.mnt / 'app/db'):
+        old, secret = os.urandom(300), os.urandom(300)
+        file.parent.mkdir(exist_ok=True)
+        replace(d.mnt / 'first', old)
+        before_rename = now(d)
+        replace(d.mnt / 'first', b'renamed')
+        (d.mnt / 'first').rename(file)
+        at = now(d)
+        subprocess.run(['rm', '-r', top], check=True)
+        deleted = now(d)
+        file.parent.mkdir(exist_ok=True)
+        replace(file, secret)
+        file.unlink()  # within a save
+        file.write_bytes(b'none')
+        new = top.rename(d.mnt / f'new-{top.name}')
+        said = d.coterie('history', 'forget', new, '--all').stdout
+        eq((found([secret], d.db.parent), shown(d, file, at)), ([], b'renamed'), said)
+        eq(shown(d, d.mnt / 'first', before_rename), old, said)
+        eq(f'Not reached: the earlier {top}, which was deleted at {deleted};' in said, True, said)
+
+
+@test
 def xattrs_and_excluded_names_keep_nothing(t):
     d = t.daemon(options=SMALL_LOG)
     d.coterie('set', 'history_exclude=*.key', '--yes')

@@ -99,6 +99,21 @@ def it_drops_everything_if_the_log_has_lost_a_request(c):
     wait_erased(c, secrets)
 
 
+@test(timeout=240)
+def a_node_that_has_missed_a_hard_link_erases_too(c):
+    secrets = leak_everywhere(c, 'linked')
+
+    def relink_and_forget():
+        (c.mnt(1) / 'links').mkdir()
+        for path in list((c.mnt(1) / 'linked').iterdir()):
+            os.link(path, c.mnt(1) / 'links' / path.name)
+            path.unlink()
+        said = forget_after_rename(c, 1, 'links')
+        eq('the hard link /mnt/linked/0,' in said, True, said)
+    while_3_is_off(c, relink_and_forget)
+    wait_erased(c, secrets)
+
+
 @test(timeout=300)
 def a_member_of_the_last_release_erases_too(c):
     with released(c):

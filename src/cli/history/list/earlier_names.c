@@ -48,22 +48,41 @@ static GHashTable *find_departures(const GArray *rows, struct position until) {
         return departures;
 }
 
+/* The last deletion after which the name began anew; zeros: there is none. */
+static struct position find_deletion(const GArray *rows, struct position until) {
+        for (guint i = rows->len; i-- > 0;) {
+                const struct history_version *v = &g_array_index(rows, struct row, i).version;
+                if (v->what == VERSION_DELETED && position_cmp(v->at.pos, until) < 0)
+                        return v->at.pos;
+        }
+        return (struct position){};
+}
+
+int earlier_name_open(const struct earlier_name *name, const struct session *of,
+                      struct session *ret) {
+        g_autofree char *whole = g_strconcat(of->mountpoint, name->path, nullptr);
+
+        ret->quiet = true;
+        return session_open_as(ret, whole, true);
+}
+
 static void follow(struct name_search *s, guint index) {
         const struct earlier_name name = g_array_index(s->names, struct earlier_name, index);
-        g_autofree char *whole = g_strconcat(s->session->mountpoint, name.path, nullptr);
         SESSION(earlier, s->session->cli);
         CLEANUP(listing_done) struct history_listing l = listing_of(&earlier);
 
-        earlier.quiet = true;
-        if (session_open_as(&earlier, whole, true) != 0 || listing_fetch_renames(&l) != 0)
+        if (earlier_name_open(&name, s->session, &earlier) != 0 || listing_fetch_renames(&l) != 0)
                 return;
         g_autoptr(GHashTable) departures = find_departures(l.versions, name.until);
+        const struct position deletion = find_deletion(l.versions, name.until);
+        g_array_index(s->names, struct earlier_name, index).deletion = deletion;
         g_array_index(s->names, struct earlier_name, index).is_shared =
                 g_hash_table_contains(departures, name.path);
         for (guint i = 0; i < l.versions->len; i++) {
                 const struct row *row = &g_array_index(l.versions, struct row, i);
                 const struct row *departure = g_hash_table_lookup(departures, row->path);
                 if (position_cmp(row->version.at.pos, name.until) < 0 &&
+                    position_cmp(row->version.at.pos, deletion) > 0 &&
                     (!departure || row > departure))
                         add_source(s, row);
         }

@@ -10,9 +10,14 @@
 
 struct earlier_name {
         char *path;
-        struct position until; /* of the rename */
-        bool is_shared;        /* other files had it before, and keep their contents */
+        struct position until;    /* of the rename */
+        bool is_shared;           /* other files had it before, and keep their contents */
+        struct position deletion; /* of the last file that had it before, and keeps its versions */
 };
+
+/* Opens a quiet session for that name. `of` is that of the forgotten path. */
+int earlier_name_open(const struct earlier_name *name, const struct session *of,
+                      struct session *ret);
 
 /* Of the path whose renames are listed, the nearest first, as struct earlier_name. There may be
  * more than HISTORY_EARLIER_NAMES_MAX. */

@@ -8,6 +8,7 @@
 #include "core/history_settings.h"
 #include "ctl/service_report.h"
 #include "earlier_names.h"
+#include "hard_links.h"
 #include "mounted/mounted.h"
 #include "rollout/target_erase.h"
 #include "txn/submit.h"
@@ -102,19 +103,10 @@ static int ask_status(const struct cli *cli, json_t **ret) {
 
 struct requests {
         const struct history_listing *renames;
-        GArray *earlier; /* struct earlier_name */
-        guint sent;      /* of those */
+        GArray *earlier;                /* struct earlier_name */
+        guint sent;                     /* of those */
+        const struct hard_links *links; /* stays empty on a standalone node */
 };
-
-static bool has_hard_links(const struct history_listing *l) {
-        for (guint i = 0; i < l->versions->len; i++) {
-                const struct path_state *was =
-                        &g_array_index(l->versions, struct row, i).version.was;
-                if (!S_ISDIR(was->mode) && was->nlink > 1)
-                        return true;
-        }
-        return false;
-}
 
 /* The earlier names come first, since only the path's versions lead to them. A daemon that does not
  * know the third word of a request drops the history of absent nodes anyway. */
@@ -133,7 +125,7 @@ static int send_requests(const struct history_listing *l, struct requests *r) {
                         break;
         }
         const char *const words[] = {"history", "forget", l->session->path, FORGET_PARTIAL};
-        if (r->sent < r->earlier->len || has_hard_links(l)) {
+        if (r->sent < r->earlier->len || r->links->possible) {
                 const struct cli_problem problem = cli_try(cli, 4, words, NULL);
                 if (problem.exit != CTL_USAGE)
                         return cli_tell(cli, problem);
@@ -303,11 +295,16 @@ static void judge(struct outcome *o, const json_t *erasure) {
 
 static void note_earlier_names(struct outcome *o, const struct requests *r) {
         for (guint i = 0; i < r->sent; i++) {
-                const char *path = g_array_index(r->earlier, struct earlier_name, i).path;
-                if (!history_excludes(o->session->exclude, path))
-                        continue;
-                cleanup_free char *shown = session_shown(o->session, path);
-                NOTE(o, "perhaps a name before %s, which history_exclude matches", shown);
+                const struct earlier_name *name =
+                        &g_array_index(r->earlier, struct earlier_name, i);
+                cleanup_free char *shown = session_shown(o->session, name->path);
+                if (history_excludes(o->session->exclude, name->path))
+                        NOTE(o, "perhaps a name before %s, which history_exclude matches", shown);
+                if (name->deletion.seq != 0)
+                        NOTE(o,
+                             "the earlier %s, which was deleted at %s; if it held the secret, "
+                             "forget that path too",
+                             shown, POSITION_WORD(name->deletion));
         }
         for (guint i = r->sent; i < MIN_OF(r->earlier->len, r->sent + LIVE_SHOWN); i++) {
                 cleanup_free char *shown = session_shown(
@@ -317,6 +314,16 @@ static void note_earlier_names(struct outcome *o, const struct requests *r) {
         if (r->earlier->len > r->sent + LIVE_SHOWN)
                 NOTE(o, "%u more earlier names; forget the directories that they were in",
                      r->earlier->len - r->sent - LIVE_SHOWN);
+}
+
+static void note_hard_links(struct outcome *o, const GPtrArray *paths) {
+        for (guint i = 0; i < MIN_OF(paths->len, LIVE_SHOWN); i++) {
+                cleanup_free char *shown = session_shown(o->session, paths->pdata[i]);
+                NOTE(o, "perhaps the hard link %s, on a node that has been away; forget it too",
+                     shown);
+        }
+        if (paths->len > LIVE_SHOWN)
+                NOTE(o, "%u more hard links", paths->len - LIVE_SHOWN);
 }
 
 static void print_earlier_names(const struct session *s, const struct requests *r) {
@@ -429,6 +436,8 @@ static int report(const struct history_listing *l, const char *shown,
         if (exit != 0)
                 return exit;
         note_earlier_names(&o, requests);
+        if (requests->links->paths)
+                note_hard_links(&o, requests->links->paths);
         judge(&o, erasure);
         if (o.exit != 0)
                 return o.exit;
@@ -490,11 +499,15 @@ static int forget(struct history_listing *l) {
                                 "it on all nodes, or name a file in it",
                                 shown);
         CLEANUP(listing_done) struct history_listing renames = listing_of(s);
-        struct requests requests = {.renames = listing_fetch_renames(&renames) == 0 ? &renames : l};
+        CLEANUP(hard_links_done) struct hard_links links = {};
+        struct requests requests = {.renames = listing_fetch_renames(&renames) == 0 ? &renames : l,
+                                    .links = &links};
         g_autoptr(GArray) earlier = requests.earlier = earlier_names_find(requests.renames);
         int exit = ask_status(cli, &status);
         if (exit == 0 && cli_flag(status, "writable")) /* else the request is refused for that */
                 exit = refuse_if_split(cli, status, "nothing is forgotten");
+        if (exit == 0 && strcmp(cli_text(status, "mode"), "cluster") == 0)
+                links = hard_links_find(l, earlier);
         if (exit == 0)
                 exit = send_requests(l, &requests);
         if (exit == 0)

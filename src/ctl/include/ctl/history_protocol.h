@@ -21,7 +21,9 @@
  *   contents PATH LIST            several whole ones from below PATH, each as bytes that may be
  *                                 empty. LIST is in Base64, with for each: bytes path, v inode,
  *                                 v size, u64 check, v epoch, v sequence
- *   renames PATH CURSOR           as list, with only the renames, also those within a save
+ *   renames PATH CURSOR           as list, with only the renames, also those within a save, and the
+ *                                 deletions after which PATH begins anew (history_begins_anew)
+ *   links PATH CURSOR             likewise, with only the versions of files that had several names
  *   hold PATH, release PATH       suspend pruning for a revert, or end that; {"changed": BOOL}
  *   several PATH AT               [BOOL], as history_view_has_several says
  *   size                          {"bytes": NUMBER}, as history_size counts

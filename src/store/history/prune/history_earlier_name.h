@@ -3,7 +3,8 @@
  *
  * Those are the versions of the file that was renamed, and of the files that it had replaced. Files
  * that had the name afterwards keep their contents, and so do those that had left it for another
- * one before. A node that has missed the rename has the file in the version that ends its gap.
+ * one before, or were deleted. A node that has missed the rename has the file in the version that
+ * ends its gap.
  *
  * The caller holds home_lock. */
 #pragma once

@@ -132,6 +132,9 @@ bool history_forgets_with(const char *named, const char *path);
 /* Whether the path's file has left for an unrelated name, so that the next file there is not its
  * successor. An editor that renames FILE to FILE~ goes on with the same file. */
 bool history_hands_on_name(const struct history_version *v, const char *path);
+/* Whether `v` has deleted the path's file, and the path's next version begins another one instead
+ * of completing a save. */
+bool history_begins_anew(const struct history_version *v, const struct history_version *next);
 bool history_path_within(const char *path, const char *top); /* it is top, or below it */
 
 /* Paths that have lost all their versions may share one row, which has this name in a directory
