@@ -23,6 +23,10 @@
 /* More than a loop or a playbook usually takes from one program to the next. */
 #define STEP_PAUSE_NS INT64_C(4000000000)
 
+/* A position names the change of a whole job. With this after it, it is a *change ID*, and names
+ * only what one command of that job has done. */
+#define CHANGE_ID_SUFFIX "-only"
+
 struct user_change {
         GHashTable *paths;       /* that it left different: path -> its last struct row */
         const struct row *last;  /* of those; NULL in a range (range.h) */

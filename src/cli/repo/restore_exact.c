@@ -233,10 +233,11 @@ static int open_tree(struct exact_restore *r) {
 }
 
 static void report(const struct exact_restore *r, const struct backup *b) {
-        json_auto_t *more = json_pack("{s:s, s:s?}", "id", b->name, "position", r->position);
+        json_auto_t *more = json_pack("{s:s}", "id", b->name);
         cleanup_free char *shown = cli_shown(r->target);
         const size_t ruled = review_count_ruled(r->review);
 
+        (void)json_object_update_new(more, receipt_json(r->position));
         plan_print_with(r->plan, more);
         if (r->links > 0)
                 (void)cli_fail(r->cli, 0, "hard links are restored as separate files (%zu)",

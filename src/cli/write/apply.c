@@ -219,7 +219,7 @@ static int cli_apply(struct cli *cli) {
                 exit = rounds_confirm(cli, a.target, &a.plan, run_round, &a);
         if (exit != 0)
                 return exit;
-        json_auto_t *more = json_pack("{s:s?}", "position", a.position);
+        json_auto_t *more = receipt_json(a.position);
         plan_print_with(a.plan, more);
         receipt_print(cli, a.position, plan_count(a.plan) == 0);
         return plan_patch_print(cli, a.root, a.plan);
@@ -235,7 +235,7 @@ const struct cli_command command_apply = COMMAND(
                 "copy, with all rights. It asks before it opens a path to other users. "
                 "If a path that DIR has, or with --delete any path in the subtree, "
                 "has changed meanwhile, nothing changes and the exit status is 5. "
-                "After a change, the last line gives its position, for undo --change.",
+                "After a change, the last line gives its ID, for undo --change.",
         .examples = "coterie apply ./config --to /etc/cluster.d/app --delete --dry-run",
         .options = OPTIONS(
                 OPTION("--to PATH",

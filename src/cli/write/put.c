@@ -134,7 +134,8 @@ static int cli_put(struct cli *cli) {
         exit = cli_tell(cli, submit(cli, root, &e, &changed, &position));
         if (exit != 0)
                 return exit;
-        json_auto_t *report = json_pack("{s:b, s:s?}", "changed", changed, "position", position);
+        json_auto_t *report = json_pack("{s:b}", "changed", changed);
+        (void)json_object_update_new(report, receipt_json(position));
         if (cli->json)
                 cli_print_json(report);
         receipt_print(cli, position, !changed);
@@ -145,7 +146,7 @@ const struct cli_command command_put = COMMAND(
         "put", "PATH", cli_put, "replace a file atomically with standard input",
         .help = "Readers on all nodes see the old file or the new one. An existing file keeps "
                 "its mode, owner and xattrs. If the condition fails, nothing changes and the "
-                "exit status is 5. On a terminal and with --json, it prints the position of its "
+                "exit status is 5. On a terminal and with --json, it prints the ID of its "
                 "change, for undo --change.",
         .examples = "coterie put /etc/cluster.d/motd <motd\n"
                     "echo node1 | coterie put /etc/cluster.d/leader --if-absent --mode 0644",

@@ -1,7 +1,7 @@
 /* receipt.c: see receipt.h. */
 #include "receipt.h"
 
-#include "history/listing.h"
+#include "history/grouping.h"
 #include "plan/overlap.h"
 #include "txn/tree_path.h"
 
@@ -38,9 +38,15 @@ struct cli_problem receipt_submit(const struct cli *cli, struct plan *plan,
         return p;
 }
 
+json_t *receipt_json(const char *position) {
+        g_autofree char *id = position ? g_strconcat(position, CHANGE_ID_SUFFIX, nullptr) : nullptr;
+
+        return json_pack("{s:s?, s:s?}", "position", position, "change_id", id);
+}
+
 void receipt_print(const struct cli *cli, const char *position, bool found_nothing) {
         if (found_nothing && cli->message)
                 (void)cli_fail(cli, 0, "nothing changed, so the message was not recorded");
         if (position)
-                (void)cli_done(cli, "Position: %s", position); /* returns 0 */
+                (void)cli_done(cli, "Change ID: %s" CHANGE_ID_SUFFIX, position); /* returns 0 */
 }

@@ -74,7 +74,7 @@ def the_recipe_works_as_written(t):
     eq([(c['change'], c['path']) for c in r.json('diff', 'pre-upgrade', '--live')['changes']],
        [('content', '/app/certs/key'), ('added', '/counter'), ('added', '/other/file')])
 
-    d.coterie('undo', d.mnt / 'app', '--change', lines[-1].removeprefix('Position: '), '--yes')
+    d.coterie('undo', d.mnt / 'app', '--change', lines[-1].removeprefix('Change ID: '), '--yes')
     eq({path: s[:3] + s[4:] for path, s in state(d.mnt / 'app').items()},
        {path: s[:3] + s[4:] for path, s in upgraded.items()})
     shell(d, forget)

@@ -89,11 +89,11 @@ def a_printed_position_names_that_change(t):
     (source / 'a').write_text('1\n')
     apply = f'coterie apply {source} --to .'
     eq(json.loads(script(d, f'{apply} --json --dry-run').stdout)['position'], None)
-    eq(script(d, apply).stdout, f'create  /a\nPosition: {now(d)}\n')
+    eq(script(d, apply).stdout, f'create  /a\nChange ID: {now(d)}-only\n')
     eq(script(d, f'{apply}; echo 1 | coterie put b').stdout, '')
     for command in apply, 'echo 1 | coterie put a':
         said = json.loads(script(d, f'{command} --json').stdout)
-        eq((said['changed'], said['position']), (False, None))
+        eq((said['changed'], said['position'], said['change_id']), (False, None, None))
     eq([script(d, f'{UNDO} --change "{word}"').returncode for word in ('', 'null')], [2, 2])
     put = 'echo 2 | coterie put {} --json | jq -r .position'.format
     first = script(d, f'{put("a")}; {put("b")}').stdout.split()[0]
@@ -101,6 +101,16 @@ def a_printed_position_names_that_change(t):
        (0, {'a': ['1'], 'b': ['2']}))
     done = script(d, f'{put("a")}; {UNDO} --change $({put("c")})')
     eq((done.returncode, files(d.mnt)), (0, {'a': ['2'], 'b': ['2']}), done)
+
+
+@test
+def a_change_id_names_the_last_command_and_a_position_its_job(t):
+    d = t.daemon()
+    jobs(d.mnt, 'echo 1 | tee a b')
+    for key, left in ('position', '1'), ('change_id', '2'):
+        done = script(d, 'echo 2 | coterie put a; echo 2 | coterie put b --json')
+        done = script(d, f'{UNDO} --change {json.loads(done.stdout)[key]}')
+        eq((done.returncode, files(d.mnt)), (0, {'a': [left], 'b': ['1']}), done)
 
 
 def typed(terminal, line):
@@ -134,5 +144,5 @@ def a_person_is_asked_unless_the_change_is_their_own(t):
             status, said = typed(terminal, line)
             eq((status, words in said, '[y/N]' in said), (1, True, asks), said)
         said = typed(terminal, 'echo 6 | coterie put a')[1]
-        assert f'\nPosition: {now(d)}\r\n' in said, said
+        assert f'\nChange ID: {now(d)}-only\r\n' in said, said
     shell.wait()

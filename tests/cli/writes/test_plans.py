@@ -39,7 +39,7 @@ def apply(relay: Relay, src: Path, *options: str) -> subprocess.CompletedProcess
 
 def succeeded(done: subprocess.CompletedProcess) -> str:
     eq(done.returncode, 0, done.stderr)
-    return done.stdout.partition('Position: ')[0]
+    return done.stdout.partition('Change ID: ')[0]
 
 
 @test
@@ -82,7 +82,7 @@ def the_position_is_that_of_the_commands_own_change(t: Context) -> None:
         relay = Relay(d, before=before, after=after)
         done = apply(relay, src, '--delete', '--json')
         eq(relay.counts['before'], 2 if n > 0 else 1, 'transactions')  # a gap needs a check
-        d.coterie('undo', d.mnt, '--yes', '--change', json.loads(succeeded(done))['position'])
+        d.coterie('undo', d.mnt, '--yes', '--change', json.loads(succeeded(done))['change_id'])
         eq(contents(d.mnt / 'app'), left)
 
 

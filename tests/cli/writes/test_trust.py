@@ -153,7 +153,7 @@ def apply_without_a_target_leaves_the_root_alone(t: Context) -> None:
     run('setfacl', '-m', f'u:{USER + 1}:rwx,d:u:{USER + 1}:rwx', src)
     run('setfacl', '-m', 'u:7:rx', d.mnt)
     before = snapshot(d.mnt)['.']
-    eq(d.coterie('apply', src, '--expose').stdout, f'create  /app.conf\nPosition: {now(d)}\n')
+    eq(d.coterie('apply', src, '--expose').stdout, f'create  /app.conf\nChange ID: {now(d)}-only\n')
     d.coterie('apply', src, '--owner', '5:6', '--times', '--delete')
     eq((snapshot(d.mnt)['.'], d.mnt.stat().st_mtime_ns), (before, src.stat().st_mtime_ns))
     d.coterie('apply', src, '--to', d.mnt, '--expose', '--restrict')

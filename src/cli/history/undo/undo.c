@@ -284,8 +284,17 @@ static int undo_range(struct session *s, struct revert_request request) {
         return confirm_and_revert(s, request, THIS_CHANGE);
 }
 
-/* POSITION, or FIRST..LAST. */
+static bool is_change_id(const char *choice) {
+        return g_str_has_suffix(choice, CHANGE_ID_SUFFIX);
+}
+
+/* POSITION, a change ID, or FIRST..LAST. */
 static bool parse_choice(const char *text, struct position *first, struct position *last) {
+        if (is_change_id(text)) {
+                g_autofree char *position =
+                        g_strndup(text, strlen(text) - strlen(CHANGE_ID_SUFFIX));
+                return position_parse(position, last) >= 0;
+        }
         const char *dots = strstr(text, "..");
         g_autofree char *head = dots ? g_strndup(text, (size_t)(dots - text)) : NULL;
 
@@ -404,16 +413,16 @@ static int undo_change(struct recent *r, const char *choice, struct position fir
         return confirm_and_revert(s, request, THIS_CHANGE);
 }
 
-/* `changes` lists where a job's change ends. An earlier position of apply or put in it means that
- * command alone. */
-static int read_named(struct recent *r) {
+/* `changes` lists where a job's change ends, so that position means all of it. An earlier position
+ * of apply or put means that command alone, and so does its change ID. */
+static int read_named(struct recent *r, bool is_id) {
         const int exit = recent_read(r, 1);
 
         for (guint i = 0; exit == 0 && r->changes->len > 0 && i < r->rows->len; i++) {
                 const struct user_change *c = r->changes->pdata[0];
                 const struct row named = *(const struct row *)r->rows->pdata[i];
                 if (position_cmp(named.version.at.pos, *r->at) != 0 || !row_is_by_us(&named) ||
-                    same_process(&named, c->last))
+                    (!is_id && same_process(&named, c->last)))
                         continue;
                 r->apart = &named;
                 const int again = recent_read(r, 1);
@@ -431,7 +440,8 @@ static int undo_choice(const struct cli *cli, const char *choice, struct revert_
 
         if (choice && !parse_choice(choice, &first, &last))
                 return cli_usage(cli,
-                                 "--change takes a position such as 3.1042, or 3.1030..3.1042");
+                                 "--change takes a position such as 3.1042, or 3.1030..3.1042, or "
+                                 "the change ID that apply or put has printed");
         r.at = choice ? &last : NULL;
         r.user = arg_text(&cli->args, "--user");
         r.whole_jobs = request.confirmed && !choice;
@@ -446,7 +456,7 @@ static int undo_choice(const struct cli *cli, const char *choice, struct revert_
         if (means_own)
                 exit = script_read_change(&r);
         else if (choice && first.seq == 0)
-                exit = read_named(&r);
+                exit = read_named(&r, is_change_id(choice));
         else
                 exit = recent_read(&r, 1);
         if (exit != 0)
@@ -483,7 +493,7 @@ const struct cli_command command_undo = COMMAND(
                 "lists earlier ones. In a script, --yes takes back all that the script's own "
                 "process group has done at or below PATH. If that is nothing, or several changes "
                 "with pauses between them, it changes nothing and exits with 1. For any other "
-                "change, a script gives --change, for example with the position that apply or put "
+                "change, a script gives --change, for example with the change ID that apply or put "
                 "has printed.",
         .examples = "coterie undo /etc/cluster.d/app/app.conf\n"
                     "coterie undo /etc/cluster.d/app --user alice",
@@ -492,7 +502,7 @@ const struct cli_command command_undo = COMMAND(
                         "do not ask if the change is your own, or is named; required without a terminal"),
                 OPTION("--dry-run", "only show the change and list what would change"),
                 OPTION("--change POSITION",
-                       "undo this change instead of the last; FIRST..LAST undoes adjoining changes of one user"),
+                       "undo the change with this position or ID; FIRST..LAST undoes adjoining changes of one user"),
                 OPTION("--user NAME", "undo this user's last change, also one made with sudo"),
                 OPTION("--from POSITION", "instead of the last change, undo what came after this"),
                 OPTION("--to POSITION", "with --from: the end of what is undone"),
