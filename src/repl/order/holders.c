@@ -113,8 +113,28 @@ static bool expire(void *ctx, const struct lock_info *info) {
         return true;
 }
 
+struct holder_search {
+        const struct repl *repl;
+        bool found;
+};
+
+static bool find_absent(void *ctx, uint32_t node, uint64_t incarnation) {
+        struct holder_search *search = ctx;
+
+        (void)incarnation;
+        search->found = !view_has_node(search->repl, node);
+        return !search->found;
+}
+
+static bool has_absent_holder(const struct repl *r) {
+        struct holder_search search = {.repl = r};
+
+        locks_each_member(r->state->locks, find_absent, &search);
+        return search.found;
+}
+
 static void release_gone(struct repl *r) {
-        if (r->absent_until <= r->now)
+        if (r->absent_until <= r->now || !has_absent_holder(r))
                 r->absent_until = 0;
         if (is_lowest(r))
                 locks_each_member(r->state->locks, propose_gone, r);
@@ -132,7 +152,8 @@ void holders_check(struct repl *r) {
 }
 
 /* When corosync is restarted everywhere, the last node to lose it may have applied operations that no other one has. It then catches up
- * by difference, and could not tell who has had its locks. So they stay for as long as its holders' writes wait. */
+ * by difference, and could not tell who has had its locks. So they stay until it is back, at most for as long as its holders' writes
+ * wait. */
 void holders_active(struct repl *r, bool reconnected) {
         if (reconnected)
                 r->absent_until = r->now + MAX_OF((uint64_t)REPL_PATIENCE_MS, r->config.read_only_grace_ms);

@@ -121,6 +121,24 @@ def the_last_node_keeps_its_locks(c):
     eq((replaced, harmed), ([3], []))
 
 
+@test(timeout=240)
+def a_node_that_dies_after_the_restart_loses_its_locks(c):
+    """It was in the view after the reconnection, so the others have no reason to wait for it."""
+    c.coterie(1, 'set', 'read_only_grace=3600s')
+    c.write(3, 'held', '')
+    with Process(c, 3, 'flock', '/mnt/held', 'sh', '-c', 'echo held; read end') as holder:
+        eq(holder.hear(), 'held')
+        c.script('kill', 1, 'corosync')
+        c.wait_primary((2, 3), 60, synced=2)
+        c.script('start', 1, 'corosync')
+        c.wait_primary(ALL, 90, synced=3)
+        c.script('kill', 3, 'daemon')
+        c.inside(2, 'flock', '/mnt/held', 'true', timeout=30)
+    c.boot(3)
+    c.wait_primary(ALL, 90, synced=3)
+    c.coterie(1, 'set', 'read_only_grace=300s')
+
+
 @test(timeout=volume(240, 2400))
 def at_once(c):
     writers_go_on(c, CorosyncEverywhere)
