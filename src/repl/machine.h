@@ -358,6 +358,7 @@ void repl_move_for(struct repl *r, enum phase to, enum repl_obstacle obstacle, c
 void repl_move_text(struct repl *r, enum phase to, const char *fmt, ...) __attribute__((format(printf, 3, 4)));
 void repl_set_reason(struct repl *r, const char *fmt, ...) __attribute__((format(printf, 2, 3))); /* within the phase */
 static inline bool member_has_history(const struct member *m) { return m->has_state && (m->state.adopted > 0 || m->state.seq > 0); }
+bool member_has_flushed(const struct member *m); /* it has a tree, with all that it has ever flushed */
 bool repl_is_founded(const struct repl *r);
 uint8_t repl_version_min(const struct repl *r);
 struct repl_effect *repl_effect(struct repl *r, enum repl_effect_kind kind);

@@ -35,6 +35,19 @@ static void waiting_reason(const struct cluster *cluster, const struct repl_stat
                        awaited_names(cluster, awaited, nodes), awaited_remedy(&unconditional));
 }
 
+static void append_in_doubt(const struct cluster *cluster, const struct repl_status *s, char *buf, size_t size) {
+        struct awaited in_doubt = {};
+        char nodes[AWAITED_NAMES_SIZE];
+
+        for (size_t i = 0; i < s->n_members; i++)
+                if (s->members[i].in_doubt)
+                        in_doubt.nodes.id[in_doubt.nodes.n++] = s->members[i].node;
+        if (in_doubt.nodes.n == 0)
+                return;
+        (void)g_strlcat(buf, "; nodes with missing or doubtful files do not count: ", size);
+        (void)g_strlcat(buf, awaited_names(cluster, &in_doubt, nodes), size);
+}
+
 /* announced: buf ends with the words that the node waits for the others. */
 static void append_awaited(const struct cluster *cluster, const struct repl_status *s, const struct awaited *awaited, bool announced,
                            char *buf, size_t size) {
@@ -44,6 +57,7 @@ static void append_awaited(const struct cluster *cluster, const struct repl_stat
                 (void)g_strlcat(buf, announced ? ": " : "; waiting for ", size);
                 (void)g_strlcat(buf, awaited_names(cluster, awaited, nodes), size);
         }
+        append_in_doubt(cluster, s, buf, size);
         if (!s->withholds) /* that reason has the remedy */
                 (void)g_strlcat(buf, awaited_remedy(awaited), size);
 }

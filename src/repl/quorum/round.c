@@ -103,7 +103,7 @@ bool round_has_quorum(const struct member *members, size_t n, bool forgive, stru
                         return false;
                 }
                 votes += s->votes;
-                if (!cluster_id_is_none(s->cluster_id) && !(s->flags & STATE_LACKS_FLUSHED))
+                if (member_has_flushed(&members[i]))
                         has_flushed += s->votes;
                 /* an empty node remembers nothing either */
                 bool forgetful = (s->flags & STATE_FORGETFUL) || cluster_id_is_none(s->cluster_id);
