@@ -124,7 +124,7 @@ def the_last_node_keeps_its_locks(c):
 @test(timeout=240)
 def a_node_that_dies_after_the_restart_loses_its_locks(c):
     """It was in the view after the reconnection, so the others have no reason to wait for it."""
-    c.coterie(1, 'set', 'read_only_grace=3600s')
+    c.coterie(1, 'set', 'read_only_grace=300s')  # which is how long it would spare node 3
     c.write(3, 'held', '')
     with Process(c, 3, 'flock', '/mnt/held', 'sh', '-c', 'echo held; read end') as holder:
         eq(holder.hear(), 'held')
@@ -133,10 +133,9 @@ def a_node_that_dies_after_the_restart_loses_its_locks(c):
         c.script('start', 1, 'corosync')
         c.wait_primary(ALL, 90, synced=3)
         c.script('kill', 3, 'daemon')
-        c.inside(2, 'flock', '/mnt/held', 'true', timeout=30)
+        c.inside(2, 'flock', '--timeout', 60, '/mnt/held', 'true')
     c.boot(3)
     c.wait_primary(ALL, 90, synced=3)
-    c.coterie(1, 'set', 'read_only_grace=300s')
 
 
 @test(timeout=volume(240, 2400))
