@@ -5,7 +5,7 @@ import select
 import struct
 
 IN_CLOSE_WRITE, IN_CREATE, IN_DELETE = 0x8, 0x100, 0x200
-IN_ATTRIB, IN_DELETE_SELF = 0x4, 0x400
+IN_ATTRIB, IN_DELETE_SELF, IN_MOVED_TO = 0x4, 0x400, 0x80
 LIBC = ctypes.CDLL(None, use_errno=True)
 HEAD = struct.Struct('iIII')
 

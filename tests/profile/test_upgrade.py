@@ -3,6 +3,7 @@ import concurrent.futures
 import contextlib
 import itertools
 import os
+import sqlite3
 import threading
 
 import releases
@@ -66,6 +67,17 @@ def verify(cluster, written, versions):
     return {(host.tree / 'cluster-id').read_text() for host in cluster.hosts}
 
 
+def export_with(programs, host, written):
+    """The last release expects a wider mode of cluster-id, so the guide names the option."""
+    host.run(programs / 'coterie', 'export', 'pmxcfs', '--reset-modes', '/run/exported.db')
+    exported = host.output.with_name('exported.db')
+    exported.write_bytes(host.path('/run/exported.db').read_bytes())
+    with contextlib.closing(sqlite3.connect(exported)) as db:
+        contents = {data for data, in db.execute('SELECT data FROM tree')}
+    wanted = {(host.tree / 'cluster-id').read_bytes(), *map(str.encode, written)}
+    eq(wanted - contents, set())
+
+
 def roll(t, forward, back):
     """Both are 'restart', which keeps the mount, or 'stop'."""
     old, written = releases.programs(BIN.parent), []
@@ -91,6 +103,7 @@ def roll(t, forward, back):
             ids |= verify(cluster, written, versions)
             eq(len(ids), 1, ids)
         print(f'{len(written)} acknowledged files')
+        export_with(old, hosts[0], written)
         for host in hosts:
             cluster.stop(host)
             host.run(old / 'coterie', 'check', DATABASE)
