@@ -85,6 +85,7 @@ static void make_engine(struct daemon *d, struct repl_continuation continuation)
         memcpy(config.repl.cluster_id, d->loaded.cluster_id, sizeof(config.repl.cluster_id));
         if (!o->standalone.number) {
                 config.note_db = o->db.text;
+                d->note_watch = note_watch_open(config.note_db);
                 note_read(config.note_db, config.repl.note);
         }
         daemon_note_restore(d, &config.repl);

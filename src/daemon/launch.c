@@ -11,6 +11,8 @@
 #include "base/io.h"
 #include "base/log.h"
 #include "base/waker.h"
+#include "engine/note.h"
+#include "engine/scrub.h"
 #include "guardian/crash.h"
 #include "service.h"
 #include "status_text.h"
@@ -63,7 +65,7 @@ static void run(struct daemon *d, int signals) {
         uint64_t review_ms = 0;
 
         while (!atomic_load(&d->stop)) {
-                struct pollfd fds[2] = {{.fd = signals, .events = POLLIN}, {.fd = d->wake, .events = POLLIN}};
+                struct pollfd fds[] = {{.fd = signals, .events = POLLIN}, {.fd = d->wake, .events = POLLIN}, {.fd = d->note_watch, .events = POLLIN}};
                 int due_ms = sooner(images_tick(d->admin.images), conflict_alarm_tick(d->admin.alarm, &listener));
                 if (!d->cluster.standalone) {
                         due_ms = sooner(due_ms, conf_installer_tick(d->admin.installer));
@@ -90,6 +92,10 @@ static void run(struct daemon *d, int signals) {
                         handle_signal(d, signals);
                 if (n > 0 && fds[1].revents)
                         waker_clear(d->wake); /* only the flags count */
+                if (n > 0 && fds[2].revents) {
+                        note_watch_clear(d->note_watch);
+                        engine_renew_note(d->engine);
+                }
                 daemon_restart(d);
         }
         owner_lookup_release(lookup);
@@ -123,6 +129,7 @@ static void init(struct daemon *d, const struct launch *l) {
                              .resume = l->resume,
                              .extension.ops = l->extension,
                              .network = -1,
+                             .note_watch = -1,
                              .restart.client = -1,
                              .started_ms = env_monotonic_ms(env_system()),
                              .metrics = NEW(struct metrics),
@@ -137,6 +144,7 @@ static void init(struct daemon *d, const struct launch *l) {
 static void done(struct daemon *d) {
         crash_forget();
         cleanup_fdp_(&d->wake);
+        cleanup_fdp_(&d->note_watch);
         (void)pthread_mutex_destroy(&d->lock);
         (void)pthread_cond_destroy(&d->changed);
         free(d->reason);

@@ -77,7 +77,8 @@ struct daemon {
         } crash;
         struct recovery *recovery; /* while the mount of a crashed daemon is taken over */
 
-        int wake; /* waker of the main loop */
+        int wake;       /* waker of the main loop */
+        int note_watch; /* see engine/note.h; -1: none */
         _Atomic bool stop, stopping;
         _Atomic int exit_status;
         uint64_t started_ms;

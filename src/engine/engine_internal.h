@@ -215,8 +215,6 @@ void engine_watch_store(struct engine *e, struct store *store); /* for damage, i
 void engine_start_repair(struct engine *e);   /* runner, in trouble, when it may checkpoint */
 void engine_abandon_repair(struct engine *e); /* runner: the store has failed for good */
 void engine_remember_note(struct engine *e, const uint8_t note[REPL_NOTE_SIZE]); /* the store's thread */
-/* After a chmod or chown, a start would take the note for a restored copy. The store's thread. */
-void engine_renew_note(struct engine *e);
 errint_t engine_close_store(struct engine *e); /* the last checkpoint and the last scrub */
 /* engine_jobs.c: all as the runner */
 void engine_persist(struct engine *e, const struct repl_effect *f);

@@ -76,9 +76,11 @@ void engine_remember_note(struct engine *e, const uint8_t note[REPL_NOTE_SIZE]) 
         e->repair->has_written_note = true;
 }
 
-void engine_renew_note(struct engine *e) {
-        if (e->repair && e->repair->has_written_note && note_was_copied(e->config.note_db))
-                note_write(e->config.note_db, e->repair->note, false);
+static errint_t renew_note_run(struct engine *e, struct store_job *job) {
+        (void)job;
+        if (e->repair->has_written_note && note_was_copied(e->config.note_db))
+                note_renew(e->config.note_db, e->repair->note);
+        return 0;
 }
 
 static bool note_is_sound(const struct engine *e) {
@@ -297,7 +299,20 @@ static void check_files_call(struct engine *e, void *ctx) {
         engine_job_start(e, job);
 }
 
+static void renew_note_call(struct engine *e, void *ctx) {
+        struct store_job *job = NEW(struct store_job);
+
+        (void)ctx;
+        job->run = renew_note_run;
+        engine_job_start(e, job);
+}
+
 /* --- on other threads */
+
+void engine_renew_note(struct engine *e) {
+        if (e->repair)
+                engine_post_call(e, renew_note_call, nullptr);
+}
 
 /* The machine answers a barrier at once if everything was flushed before, perhaps to a file that
  * is gone by now. So the request waits behind a barrier of the store. */

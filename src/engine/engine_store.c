@@ -252,8 +252,6 @@ static void thread_barrier(struct engine *e) {
         uint64_t began = env_monotonic_ns(env_system());
         errint_t error = store->ops->barrier(store, &seq);
         uint64_t took = env_monotonic_ns(env_system()) - began;
-        if (error == 0)
-                engine_renew_note(e);
         engine_lock(e);
         e->store_work.barrier_moves++;
         if (error < 0)

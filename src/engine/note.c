@@ -6,6 +6,8 @@
 #include "store/disk.h"
 #include <fcntl.h>
 #include <glib.h>
+#include <limits.h>
+#include <sys/inotify.h>
 #include <unistd.h>
 
 static int note_open(const char *db, int flags) {
@@ -30,14 +32,22 @@ bool note_was_copied(const char *db) {
                (st.st_ctim.tv_sec != st.st_mtim.tv_sec || st.st_ctim.tv_nsec != st.st_mtim.tv_nsec);
 }
 
-void note_write(const char *db, const uint8_t data[REPL_NOTE_SIZE], bool flush) {
+static void overwrite(const char *db, const uint8_t data[REPL_NOTE_SIZE], int (*flush)(int fd)) {
         DISK_WAIT();
         cleanup_fd int fd = note_open(db, O_WRONLY | O_CREAT);
 
-        if (fd < 0 || pwrite(fd, data, REPL_NOTE_SIZE, 0) < 0 || (flush && fdatasync(fd) < 0))
+        if (fd < 0 || pwrite(fd, data, REPL_NOTE_SIZE, 0) < 0 || (flush && flush(fd) < 0))
                 log_warning("cannot write %s-note: %s; after a restart this node may wait for the "
                             "others",
                             db, strerror(errno));
+}
+
+void note_write(const char *db, const uint8_t data[REPL_NOTE_SIZE], bool flush) {
+        overwrite(db, data, flush ? fdatasync : nullptr);
+}
+
+void note_renew(const char *db, const uint8_t data[REPL_NOTE_SIZE]) {
+        overwrite(db, data, fsync);
 }
 
 bool note_matches(const char *db, const uint8_t data[REPL_NOTE_SIZE]) {
@@ -61,4 +71,24 @@ errint_t note_replace(const char *db, const uint8_t data[REPL_NOTE_SIZE]) {
         if (r == 0 && fsync(fd) < 0)
                 r = -errno;
         return r < 0 ? r : io_flush_parent(AT_FDCWD, path);
+}
+
+/* It watches the directory, because the note may be made or replaced later. */
+int note_watch_open(const char *db) {
+        g_autofree char *directory = g_path_get_dirname(db);
+        cleanup_fd int watch = inotify_init1(IN_NONBLOCK | IN_CLOEXEC);
+
+        if (watch < 0 || inotify_add_watch(watch, directory, IN_ATTRIB) < 0) {
+                log_warning("cannot watch %s with inotify: %s; restart the daemon after a chmod or "
+                            "chown of its files",
+                            directory, strerror(errno));
+                return -1;
+        }
+        return steal_fd(&watch);
+}
+
+void note_watch_clear(int watch) {
+        char events[16 * (sizeof(struct inotify_event) + NAME_MAX + 1)];
+
+        (void)!read(watch, events, sizeof(events)); /* any rest keeps it readable */
 }

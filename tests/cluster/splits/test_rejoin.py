@@ -106,8 +106,7 @@ def after_a_power_cut_two_nodes_go_on_by_themselves(c):
     note = c.mnt(2).parent / 'var/lib/coterie/tree.db-note'
     c.write(1, 'app.conf', 'flushed')
     c.coterie(1, 'sync')
-    c.inside(2, 'chmod', '-R', 'go-rwx', '/var/lib/coterie')
-    c.write(1, 'other', 'flushed by the timer')
+    c.inside(2, 'sh', '-ec', FILES + 'chown -R root: .; chmod -R go-rwx .')
     c.wait(lambda: (st := note.stat()).st_ctime_ns == st.st_mtime_ns, 60, 'the note is renewed')
     c.inside(2, 'sync', '-f', '/var/lib/coterie')
     c.write(1, 'other', 'not flushed')

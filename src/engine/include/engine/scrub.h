@@ -29,6 +29,9 @@ struct scrub_result {
  * store_verify. One thread at a time, none of the engine's, and not during engine_stop. */
 errint_t engine_scrub(struct engine *e, const struct scrub_request *request,
                       struct scrub_result *ret);
+/* After a chmod or chown, a start would take the note for a restored copy. This has it written
+ * again, and does not wait for that. */
+void engine_renew_note(struct engine *e);
 /* The caller has just scrubbed, so engine_stop need not. */
 void engine_skip_last_scrub(struct engine *e);
 
