@@ -273,3 +273,21 @@ void engine_refresh_database(struct engine *e, enum refresh_wish wish) {
         *copy = wish;
         engine_post_queued_call(e, refresh_call, copy);
 }
+
+static errint_t old_files_run(struct engine *e, struct store_job *job) {
+        (void)job;
+        whole_tend_old_files(e->config.store);
+        return 0;
+}
+
+static void old_files_call(struct engine *e, void *ctx) {
+        struct store_job *job = NEW(struct store_job);
+
+        (void)ctx;
+        *job = (struct store_job){.run = old_files_run, .place = JOB_BESIDE_FLUSHES};
+        engine_job_start(e, job);
+}
+
+void engine_tend_old_files(struct engine *e) {
+        engine_post_queued_call(e, old_files_call, nullptr);
+}

@@ -15,6 +15,7 @@ struct refresh {
         uint64_t timer_at_ms;
         uint64_t look_at_ms;    /* whether the changes have paused; 0: never */
         uint64_t paid_until_ms; /* each refresh at a pause costs SPACING_MS */
+        uint64_t tend_at_ms;    /* the old files, if there are any */
         uint64_t last_change;   /* as whole_maintain returned it at the last look */
         _Atomic bool listening; /* the next change sets `changed` */
         _Atomic bool changed;
@@ -74,6 +75,19 @@ static void begin_period(struct refresh *r, uint64_t change, uint64_t now_ms) {
                 engine_refresh_database(r->host->cluster->engine, REFRESH_IN_ANY_CASE);
 }
 
+/* Nothing tells when a reader of an old file pauses. Returns the time of the next look. */
+static uint64_t tend_old_files(struct refresh *r, uint64_t now_ms) {
+        struct engine *engine = r->host->cluster->engine;
+
+        if (!whole_has_old_files(engine_store(engine)))
+                return UINT64_MAX;
+        if (now_ms >= r->tend_at_ms) {
+                r->tend_at_ms = now_ms + PAUSE_MS;
+                engine_tend_old_files(engine);
+        }
+        return r->tend_at_ms;
+}
+
 int refresh_tick(struct refresh *r) {
         const uint64_t now_ms = env_now_ms();
         /* At each tick, because healing brings a new store. */
@@ -86,7 +100,8 @@ int refresh_tick(struct refresh *r) {
                 begin_period(r, change, now_ms);
         if (r->look_at_ms != 0 && now_ms >= r->look_at_ms)
                 look_for_pause(r, now_ms);
-        if (r->look_at_ms != 0 && r->look_at_ms < r->timer_at_ms)
-                return (int)(r->look_at_ms - now_ms);
-        return (int)(r->timer_at_ms - now_ms);
+        uint64_t due_ms = tend_old_files(r, now_ms);
+        if (r->look_at_ms != 0)
+                due_ms = MIN_OF(due_ms, r->look_at_ms);
+        return (int)(MIN_OF(due_ms, r->timer_at_ms) - now_ms);
 }

@@ -196,10 +196,28 @@ def dumps_in_a_row_restore_beside_checkpoints(t):
         try:
             for number in range(30):
                 host.run('sh', '-c', f'sqlite3 {DATABASE} .dump >/run/{number}.sql')
+                host.run('sqlite3', DATABASE, '.backup ' + SAVED)
         finally:
             host.path('/run/done').touch()
     for number in range(30):
         host.coterie('check', f'/run/{number}.sql')
+    host.coterie('check', SAVED)
+
+
+@test
+def tar_can_open_the_file_during_a_commit(t):
+    """It opens with O_NONBLOCK, so a lease would make it fail."""
+    host = Host(t.dir)
+    host.run('env', 'COTERIE_FAILPOINTS=store.readers.in_place=EIO@1+', 'COTERIE_PAUSE_DIR=/run',
+             BIN / 'coteried-pmxcfs', '-l')
+    host.coterie('sync', '--checkpoint')
+    pause = host.path('/run/store.readers.in_place')
+    pause.touch()
+    host.coterie('set', 'history_versions_max=77')
+    wait_until(lambda: pause.name in host.log(), PATIENCE, 'the commit')
+    archived = host.run('tar', '-cf', '/run/saved.tar', DATABASE, check=False)
+    pause.unlink()
+    eq(archived.returncode, 0, archived.stderr)
 
 
 @test(programs=('sqlite3',))
@@ -223,17 +241,54 @@ def a_kill_while_a_reader_gets_the_old_file_loses_nothing(t):
 
 
 @test(programs=('sqlite3',))
-def a_connection_that_has_kept_the_old_file_makes_no_further_backup(t):
+def a_connection_that_has_kept_the_old_file_copies_the_present_tree(t):
     host = started_host(t)
-    with subprocess.Popen([*host.prefix, 'sqlite3', '-bail', DATABASE], text=True,
-                          stdin=subprocess.PIPE, stdout=subprocess.PIPE) as shell:
-        print('BEGIN; SELECT count(*) FROM meta;', file=shell.stdin, flush=True)
-        eq(shell.stdout.readline(), '1\n')
+    with subprocess.Popen([*host.prefix, 'sqlite3', DATABASE], text=True, stdin=subprocess.PIPE,
+                          stdout=subprocess.PIPE, stderr=subprocess.STDOUT) as shell:
+        def ask(commands):
+            print(commands, file=shell.stdin, flush=True)
+            return shell.stdout.readline()
+
+        def copies():
+            """Of config.db through this connection, and through a new one."""
+            eq(ask('.once /run/old.sql\n.dump\n.print done'), 'done\n')
+            return host.path('/run/old.sql').read_text(), host.run('sqlite3', DATABASE, '.dump').stdout
+
+        def is_current():
+            old, new = copies()
+            return old == new
+
+        inodes = ask('BEGIN; SELECT count(*) FROM inodes;')
         host.coterie('set', 'history_versions_max=77')
         edit(host, 'user.cfg', 'after a setting')
         host.coterie('sync', '--checkpoint')
-        said, _ = shell.communicate(f'SELECT count(*) FROM inodes; COMMIT;\n.backup {SAVED}\n')
-    eq((said.strip().isdigit(), shell.returncode), (True, 1))
+        eq(ask('SELECT count(*) FROM inodes; COMMIT;'), inodes)
+        wait_until(is_current, PATIENCE, 'the update, which no further change prompts')
+        for size in 100, 400 * KIB:  # a frame; a checkpoint that makes the file grow
+            edit(host, 'user.cfg', text(0, size))
+            wait_until(is_current, PATIENCE, 'the update')
+        eq(ask(f'.backup {SAVED}\n.print done'), 'done\n')
+        faults.copied(host.node, SAVED)
+        host.stop()  # nobody updates the old file any more
+        eq('not a database' in ask('SELECT count(*) FROM inodes;'), True)
+
+
+@test(programs=('sqlite3',))
+def a_dump_outlasts_a_setting_if_the_database_is_a_symlink(t):
+    host = started_host(t)
+    host.stop()
+    host.run('sh', '-ec', f'mkdir {STATE}/real; mv {DATABASE} {STATE}/real; '
+             f'ln -s real/config.db {DATABASE}; touch {STATE}/real/config.db-next')
+    start(host)
+    eq(os.listdir(host.path(STATE + '/real')), ['config.db'])
+    with slow_dump(host):
+        host.coterie('set', 'history_versions_max=77')
+        edit(host, '299.conf', 'changed')
+    host.coterie('check', SAVED)
+    wanted = files(host)
+    host.stop(signal.SIGKILL)
+    eq((PLACED in start_with(host, '').stderr, files(host) == wanted), (False, True))
+    eq(host.path(DATABASE).is_symlink(), True)
 
 
 @test(programs=('sqlite3',))

@@ -34,21 +34,24 @@ def neither_spares_nor_tail_keep_a_secret(t):
 
 
 @test(programs=('sqlite3',))
-def a_connection_to_the_former_file_makes_no_backup(t):
+def a_connection_to_the_former_file_copies_the_new_one(t):
     host = Host(t.dir)
     start_with(host, HURRY)
     host.write('secret', 'a secret')
     host.coterie('sync', '--checkpoint')
     with subprocess.Popen([*host.prefix, 'sqlite3', '-bail', DATABASE], text=True,
                           stdin=subprocess.PIPE, stdout=subprocess.PIPE) as shell:
-        def backup_passes():
+        def backup_has_secret():
             print('.backup /run/saved.db\n.print saved', file=shell.stdin, flush=True)
-            if shell.stdout.readline() != 'saved\n':
-                return False
-            return host.coterie('check', '/run/saved.db', check=False).returncode == 0
+            eq(shell.stdout.readline(), 'saved\n')
+            checked = host.coterie('check', '/run/saved.db', '--json').stdout
+            eq(host.status()['digest'] in checked, True, checked)
+            return b'a secret' in host.path('/run/saved.db').read_bytes()
 
-        eq(backup_passes(), True)
+        eq(backup_has_secret(), True)
         (host.tree / 'secret').unlink()
         host.coterie('history', 'forget', '/etc/pve/secret')
-        eq(backup_passes(), False)
+        wait_until(lambda: is_fresh(host), PATIENCE, 'the refresh')
+        host.coterie('sync', '--checkpoint')
+        eq(backup_has_secret(), False)
     host.stop()

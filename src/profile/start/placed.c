@@ -202,6 +202,14 @@ static bool is_in_use(int fd) {
         return fcntl(fd, F_OFD_GETLK, &lock) == 0 && lock.l_type != F_UNLCK;
 }
 
+/* A crash can leave one beside the database, or beside its target if it is a symlink. */
+static void remove_unfinished_copy(void) {
+        cleanup_free char *real = realpath(SITE_DATABASE, nullptr);
+        g_autofree char *copy = g_strconcat(real ?: SITE_DATABASE, NEXT_SUFFIX, nullptr);
+
+        (void)unlink(copy); /* there is hardly ever one */
+}
+
 bool placed_accept(bool local) {
         cleanup_fd int directory = open(SITE_STATE_DIR, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
         struct store_loaded loaded = {0};
@@ -214,7 +222,7 @@ bool placed_accept(bool local) {
         in_use = is_in_use(fd);
         if (!in_use) {
                 (void)whole_leave_wal_mode(SITE_DATABASE, fd); /* else the opening gives a remedy */
-                (void)unlink(SITE_DATABASE NEXT_SUFFIX);       /* if a crash has left one */
+                remove_unfinished_copy();
         }
         const enum whole_origin origin = whole_origin(SITE_DATABASE, RUN_DIR_SYSTEM, fd);
         if (in_use && origin != WHOLE_OWN) {

@@ -4,13 +4,18 @@
 
 #include "store/disk.h"
 
-/* Makes `path` a copy with the same owner and mode. It is flushed and locked, and openers wait
- * (disk_bar_openers). After an error, the caller removes it. */
+/* Where `path` leads, or else `path` itself. free() it. */
+char *disk_real_path(const char *path);
+/* Makes `path` a copy with the same owner and mode. It is flushed and locked. After an error, the
+ * caller removes it. */
 errint_t disk_copy(struct disk_file *f, const char *path, struct disk_file **ret);
 /* Renames the copy over `f`, without flushing the directory. From then on, `f` is the new file and
- * `copy` the old one. -ESTALE: `path` is another file, or a symlink. */
+ * `copy` the old one. -ESTALE: `path` is another file. */
 errint_t disk_switch(struct disk_file *f, const char *path, struct disk_file *copy,
                      const char *copy_path);
+/* Unless `old` still has a name, it gets the pages of `present`, and is not flushed. -EBUSY:
+ * somebody is reading it, and nothing has changed. After another error, it may be torn. */
+errint_t disk_update(struct disk_file *old, struct disk_file *present);
 /* Unless the file still has a name, SQLite begins no further transaction on it. One that is running
  * goes on, since it keeps the first page in memory. */
 void disk_invalidate(struct disk_file *f);

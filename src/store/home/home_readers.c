@@ -7,8 +7,8 @@ struct disk_file *home_file(struct home *h) {
         return vfs_database_file(h->db);
 }
 
-void home_guard(struct home *h, vfs_guard_fn fn, void *ctx) {
-        vfs_guard(h->vfs, fn, ctx);
+void home_guard(struct home *h, const struct vfs_guard *guard) {
+        vfs_guard(h->vfs, guard);
 }
 
 errint_t home_commit_meta(struct home *h, const struct home_meta *meta) {

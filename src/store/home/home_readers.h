@@ -7,7 +7,7 @@
 #include "vfs.h"
 
 struct disk_file *home_file(struct home *h); /* borrowed; nullptr while the home is frozen */
-void home_guard(struct home *h, vfs_guard_fn fn, void *ctx); /* see vfs_guard */
+void home_guard(struct home *h, const struct vfs_guard *guard);
 /* A whole transaction that changes only the row of meta. That tears no reader, so it passes the
  * guard. */
 errint_t home_commit_meta(struct home *h, const struct home_meta *meta);

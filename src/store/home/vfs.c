@@ -38,8 +38,7 @@ struct vfs {
         size_t first_page_len;
         bool recalls, overlooks_header;
         bool yields; /* until the next write to the database */
-        vfs_guard_fn guard;
-        void *guard_ctx;
+        struct vfs_guard guard;
         bool passes_guard;
         bool guarded; /* the guard was called, and the database has not been flushed since */
         struct vfs_search *search; /* NULL: writes go to the file */
@@ -226,22 +225,22 @@ static errint_t ask_guard(struct vfs_file *f) {
         struct vfs *v = f->vfs;
         const bool yields = v->yields;
         v->yields = false;
-        if (!v->guard || v->guarded || v->passes_guard || f->layer)
+        if (!v->guard.before || v->guarded || v->passes_guard || f->layer)
                 return 0;
         v->guarded = true;
-        return v->guard(v->guard_ctx, f->file, yields);
+        return v->guard.before(v->guard.ctx, f->file, yields);
 }
 
-static void end_guard(struct vfs_file *f) {
+static errint_t end_guard(struct vfs_file *f) {
         if (!f->database || !f->vfs->guarded)
-                return;
+                return 0;
         f->vfs->guarded = false;
-        disk_bar_openers(f->file, false);
+        return f->vfs->guard.after(f->vfs->guard.ctx);
 }
 
 static int file_close(sqlite3_file *base) {
         struct vfs_file *f = file_of(base);
-        end_guard(f);
+        (void)end_guard(f); /* no commit depends on it */
         if (f->database && f->vfs->keep) {
                 f->vfs->kept = f->file;
                 f->vfs->keep = false;
@@ -334,8 +333,6 @@ static int file_write(sqlite3_file *base, const void *p, int n, sqlite3_int64 of
                 if (r == 0 && f->database && (uint64_t)(offset + n) > f->vfs->database_size)
                         f->vfs->database_size = (uint64_t)(offset + n);
         }
-        if (r < 0 && f->vfs->guarded && f->database) /* no flush may follow */
-                disk_bar_openers(f->file, false);
         return r < 0 ? fail(f->vfs, r, SQLITE_IOERR_WRITE) : SQLITE_OK;
 }
 
@@ -352,12 +349,14 @@ static int file_truncate(sqlite3_file *base, sqlite3_int64 size) {
 static int file_sync(sqlite3_file *base, int flags) {
         struct vfs_file *f = file_of(base);
         (void)flags; /* fdatasync brings the size with it; nothing here needs more */
-        end_guard(f); /* all pages are in the kernel's cache */
+        errint_t r = end_guard(f);
+        if (r < 0)
+                return fail(f->vfs, r, SQLITE_IOERR_DIR_FSYNC);
         if (f->layer || f->vfs->frozen || f->vfs->search)
                 return SQLITE_OK;
         metric_add(f->vfs->metrics, METRIC_HOME_FLUSHES, 1);
         f->counted = 0;
-        errint_t r = write_gathered(f) ?: disk_sync(f->file, SYNC_FDATASYNC);
+        r = write_gathered(f) ?: disk_sync(f->file, SYNC_FDATASYNC);
         if (r < 0)
                 return fail(f->vfs, r, SQLITE_IOERR_FSYNC);
         if (f->sync_dir) {
@@ -643,9 +642,8 @@ struct disk_file *vfs_database_file(sqlite3 *db) {
         return f ? f->file : NULL;
 }
 
-void vfs_guard(struct vfs *v, vfs_guard_fn fn, void *ctx) {
-        v->guard = fn;
-        v->guard_ctx = ctx;
+void vfs_guard(struct vfs *v, const struct vfs_guard *guard) {
+        v->guard = *guard;
 }
 
 void vfs_pass_guard(struct vfs *v, bool on) {

@@ -37,10 +37,14 @@ uint64_t vfs_database_size(const struct vfs *v);
 uint64_t vfs_take_growth(struct vfs *v); /* of that file, as SQLite has last announced it since the last call */
 struct sqlite3;
 struct disk_file *vfs_database_file(struct sqlite3 *db); /* borrowed; NULL while it is frozen */
-/* `fn` is called just before a transaction first writes to the database, and an error fails that write. If it bars openers, that ends
- * when all pages are written. */
-typedef errint_t (*vfs_guard_fn)(void *ctx, struct disk_file *database, bool yields);
-void vfs_guard(struct vfs *v, vfs_guard_fn fn, void *ctx);
+struct vfs_guard {
+        /* Called just before a transaction first writes to the database. An error fails that write. */
+        errint_t (*before)(void *ctx, struct disk_file *database, bool yields);
+        /* Called before the next flush or close of the database. An error fails that flush. */
+        errint_t (*after)(void *ctx);
+        void *ctx;
+};
+void vfs_guard(struct vfs *v, const struct vfs_guard *guard);
 void vfs_pass_guard(struct vfs *v, bool on); /* while on, it is not called */
 /* Until it is called with NULL, writes to the database are dropped, and only searched for the needle. */
 struct vfs_search {

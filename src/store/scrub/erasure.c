@@ -206,11 +206,11 @@ static errint_t flush_old_files(struct sqlite_store *s) {
         return r < 0 ? store_trouble(s, r) : store_check_files(s);
 }
 
-/* A connection that stays open must not go on copying it. */
+/* A connection that stays open must not go on copying what was erased. */
 static void retire(struct sqlite_store *s, struct disk_file *old) {
         HOLD(&s->home_lock);
         readers_keep(&s->readers, old);
-        readers_retire(&s->readers);
+        readers_update(s);
 }
 
 /* -EAGAIN: there is no draft that fits. */

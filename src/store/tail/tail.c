@@ -312,7 +312,7 @@ static errint_t refresh(struct sqlite_store *s) {
         HOLD(&s->home_lock);
         if (checked == 0 && s->tail.refresh.captured && append(s) == 0) {
                 (void)move(s, COPY_FRAME_WRITTEN);
-                readers_retire(&s->readers);
+                readers_update(s);
                 tally_resume(s);
                 return 0;
         }
