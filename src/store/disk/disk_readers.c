@@ -121,7 +121,8 @@ static errint_t update_first_block(struct disk_file *old, struct disk_file *pres
         const size_t counter = AT_CHANGE_COUNTER / sizeof(*has);
         const size_t cookie = AT_SCHEMA_COOKIE / sizeof(*has);
 
-        errint_t r = read_block(old, 0, (uint8_t *)has) ?: read_block(present, 0, (uint8_t *)wanted);
+        errint_t r =
+                read_block(old, 0, (uint8_t *)has) ?: read_block(present, 0, (uint8_t *)wanted);
         if (r < 0)
                 return r;
         wanted[counter] = htobe32(be32toh(has[counter]) + 1);

@@ -101,8 +101,7 @@ static bool has_room(struct sqlite_store *s, struct disk_file *file, const char 
         struct disk_info info = {};
         uint64_t size = 0;
 
-        return file->ops->size(file, &size) == 0 &&
-               s->disk->ops->info(s->disk, path, &info) == 0 &&
+        return file->ops->size(file, &size) == 0 && s->disk->ops->info(s->disk, path, &info) == 0 &&
                info.fs_free >= size + store_ballast_room(s);
 }
 
@@ -179,8 +178,9 @@ static errint_t flush_name(void *store) {
         if (r < 0 && s->scrub) /* a power cut could bring the old file back */
                 store_set_damaged(s, "%s: cannot flush its directory: %s", s->path, strerror(-r));
         if (r == 0)
-                log_info("store: %s: going on in a new file; another program is reading the old one",
-                         s->path);
+                log_info(
+                        "store: %s: going on in a new file; another program is reading the old one",
+                        s->path);
         return r;
 }
 

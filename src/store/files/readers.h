@@ -37,5 +37,6 @@ void readers_guard(struct sqlite_store *s); /* for each new s->home */
  * reading, or no copy could be made. */
 errint_t readers_leave(struct sqlite_store *s);
 void readers_keep(struct readers *readers, struct disk_file *old); /* takes a replaced database */
-/* After a checkpoint or a refresh. An old file that is being read is left to whole_tend_old_files. */
+/* After a checkpoint or a refresh. An old file that is being read is left to whole_tend_old_files.
+ */
 void readers_update(struct sqlite_store *s);
