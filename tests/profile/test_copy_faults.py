@@ -249,14 +249,10 @@ def a_connection_that_has_kept_the_old_file_copies_the_present_tree(t):
             print(commands, file=shell.stdin, flush=True)
             return shell.stdout.readline()
 
-        def copies():
-            """Of config.db through this connection, and through a new one."""
-            eq(ask('.once /run/old.sql\n.dump\n.print done'), 'done\n')
-            return host.path('/run/old.sql').read_text(), host.run('sqlite3', DATABASE, '.dump').stdout
-
         def is_current():
-            old, new = copies()
-            return old == new
+            eq(ask('.once /run/old.sql\n.dump\n.print done'), 'done\n')
+            present = host.run('sqlite3', DATABASE, '.dump').stdout
+            return host.path('/run/old.sql').read_text() == present
 
         inodes = ask('BEGIN; SELECT count(*) FROM inodes;')
         host.coterie('set', 'history_versions_max=77')
