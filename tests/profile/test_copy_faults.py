@@ -204,9 +204,8 @@ def dumps_in_a_row_restore_beside_checkpoints(t):
     host.coterie('check', SAVED)
 
 
-@test
-def tar_can_open_the_file_during_a_commit(t):
-    """It opens with O_NONBLOCK, so a lease would make it fail."""
+@test(programs=('sqlite3',))
+def a_dump_that_begins_during_a_commit_waits_for_its_pages(t):
     host = Host(t.dir)
     host.run('env', 'COTERIE_FAILPOINTS=store.readers.in_place=EIO@1+', 'COTERIE_PAUSE_DIR=/run',
              BIN / 'coteried-pmxcfs', '-l')
@@ -215,9 +214,14 @@ def tar_can_open_the_file_during_a_commit(t):
     pause.touch()
     host.coterie('set', 'history_versions_max=77')
     wait_until(lambda: pause.name in host.log(), PATIENCE, 'the commit')
-    archived = host.run('tar', '-cf', '/run/saved.tar', DATABASE, check=False)
-    pause.unlink()
-    eq(archived.returncode, 0, archived.stderr)
+    with subprocess.Popen([*host.prefix, 'sh', '-c', f'sqlite3 {DATABASE} .dump >{SAVED}']) as dump:
+        try:
+            wait_until(lambda: 'BREAKER' in host.run('cat', '/proc/locks').stdout, PATIENCE,
+                       'sqlite3 waits in open(2)')
+        finally:
+            pause.unlink()
+    eq(dump.returncode, 0)
+    host.coterie('check', SAVED)
 
 
 @test(programs=('sqlite3',))

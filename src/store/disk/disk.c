@@ -320,6 +320,14 @@ static bool system_may_be_cached(struct disk_file *f) {
         return false;
 }
 
+/* Where the filesystem has no leases, nothing can be known about openers. */
+static bool system_bar_openers(struct disk_file *f, bool on) {
+        if (!admits_readers)
+                return true;
+        (void)fcntl(fd_of(f), F_SETSIG, SIGURG); /* cannot fail */
+        return fcntl(fd_of(f), F_SETLEASE, on ? F_WRLCK : F_UNLCK) == 0 || errno != EAGAIN;
+}
+
 /* Inode numbers alone are used again at once. */
 static void system_touch(struct disk_file *f) {
         DISK_WAIT();
@@ -403,6 +411,7 @@ static const struct disk_ops system_ops = {
         .identity = system_identity,
         .is_being_read = system_is_being_read,
         .may_be_cached = system_may_be_cached,
+        .bar_openers = system_bar_openers,
         .touch = system_touch,
 };
 

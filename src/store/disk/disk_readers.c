@@ -61,6 +61,7 @@ errint_t disk_copy(struct disk_file *f, const char *path, struct disk_file **ret
                 r = copy->ops->lock(copy);
         if (r < 0)
                 return r;
+        disk_bar_openers(copy, true);
         *ret = steal_pointer(&copy);
         return 0;
 }

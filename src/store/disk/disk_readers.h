@@ -6,8 +6,8 @@
 
 /* Where `path` leads, or else `path` itself. free() it. */
 char *disk_real_path(const char *path);
-/* Makes `path` a copy with the same owner and mode. It is flushed and locked. After an error, the
- * caller removes it. */
+/* Makes `path` a copy with the same owner and mode. It is flushed and locked, and openers wait
+ * (disk_bar_openers). After an error, the caller removes it. */
 errint_t disk_copy(struct disk_file *f, const char *path, struct disk_file **ret);
 /* Renames the copy over `f`, without flushing the directory. From then on, `f` is the new file and
  * `copy` the old one. -ESTALE: `path` is another file. */

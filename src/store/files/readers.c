@@ -14,13 +14,14 @@
 /* A program that has just opened the file takes its lock within this time, or is idle. */
 #define OPENER_WAIT_MS 20u
 
-static bool is_in_use(struct disk_file *file) {
+/* False: somebody is reading. A file that an idle program has open cannot be barred. */
+static bool bar_openers(struct disk_file *file) {
         for (unsigned waited_ms = 0; !disk_is_being_read(file); waited_ms++) {
-                if (!disk_may_be_cached(file) || waited_ms == OPENER_WAIT_MS)
-                        return false;
+                if (disk_bar_openers(file, true) || waited_ms == OPENER_WAIT_MS)
+                        return true;
                 g_usleep(1000);
         }
-        return true;
+        return false;
 }
 
 /* --- old files */
@@ -41,9 +42,10 @@ void readers_keep(struct readers *readers, struct disk_file *old) {
 static void update(struct sqlite_store *s, struct old_file *old) {
         struct disk_file *present = home_file(s->home);
 
-        if (!present || s->home_doubtful || is_in_use(old->file))
+        if (!present || s->home_doubtful || !bar_openers(old->file))
                 return;
         const errint_t r = disk_update(old->file, present);
+        disk_bar_openers(old->file, false);
         if (r == -EBUSY)
                 return;
         old->outdated = false; /* after a failure, the next change tries again */
@@ -149,7 +151,8 @@ static errint_t go_on_in_copy(struct sqlite_store *s, struct disk_file *file, co
         return 0;
 }
 
-/* `yields`: the caller does not write while somebody is reading. After true, flush_name is due. */
+/* `yields`: the caller does not write while somebody is reading. After true, openers wait, and
+ * flush_name is due. */
 static bool leave(struct sqlite_store *s, struct disk_file *file, bool yields) {
         cleanup_free char *path = disk_real_path(s->path);
         const errint_t r = go_on_in_copy(s, file, path);
@@ -165,7 +168,7 @@ static bool leave(struct sqlite_store *s, struct disk_file *file, bool yields) {
         return true;
 }
 
-/* A commit writes its pages first, since sqlite3 could begin to read the copy during this flush.
+/* A commit writes its pages first, so that openers need not wait for this flush.
  * Until the journal is cleared, a power cut rolls back whichever file it leaves. */
 static errint_t flush_name(void *store) {
         struct sqlite_store *s = store;
@@ -192,6 +195,7 @@ errint_t readers_leave(struct sqlite_store *s) {
         tally_suspend(s);
         if (!leave(s, file, false))
                 return 0;
+        disk_bar_openers(file, false);
         return flush_name(s) ?: 1;
 }
 
@@ -199,7 +203,7 @@ static errint_t before_commit(void *store, struct disk_file *file, bool yields) 
         struct sqlite_store *s = store;
 
         tally_withdraw(s);
-        if (!is_in_use(file)) {
+        if (bar_openers(file)) {
                 failpoint_pause("store.readers.in_place");
                 return 0;
         }

@@ -3,8 +3,7 @@
  * A `.dump` exits with 0 whether it was locked out or torn, so the store must do neither. Just
  * before a transaction first changes the database, one of these happens:
  *
- * - Nobody is reading. The store writes in place. A dump that begins just then can be torn, but a
- *   lock would leave it empty, and a lease would make tar fail with EAGAIN.
+ * - Nobody has the file open. Whoever opens it now waits until the pages are written.
  * - Somebody is reading, and the transaction can wait. It fails with -EBUSY.
  * - Somebody is reading, and it cannot. The store copies the file, renames the copy over it, and
  *   goes on there. The reader keeps the old file. Both have the same bytes, so the journal fits

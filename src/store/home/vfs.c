@@ -235,6 +235,7 @@ static errint_t end_guard(struct vfs_file *f) {
         if (!f->database || !f->vfs->guarded)
                 return 0;
         f->vfs->guarded = false;
+        disk_bar_openers(f->file, false);
         return f->vfs->guard.after(f->vfs->guard.ctx);
 }
 
@@ -333,6 +334,8 @@ static int file_write(sqlite3_file *base, const void *p, int n, sqlite3_int64 of
                 if (r == 0 && f->database && (uint64_t)(offset + n) > f->vfs->database_size)
                         f->vfs->database_size = (uint64_t)(offset + n);
         }
+        if (r < 0 && f->vfs->guarded && f->database) /* no flush may follow */
+                disk_bar_openers(f->file, false);
         return r < 0 ? fail(f->vfs, r, SQLITE_IOERR_WRITE) : SQLITE_OK;
 }
 
@@ -349,7 +352,7 @@ static int file_truncate(sqlite3_file *base, sqlite3_int64 size) {
 static int file_sync(sqlite3_file *base, int flags) {
         struct vfs_file *f = file_of(base);
         (void)flags; /* fdatasync brings the size with it; nothing here needs more */
-        errint_t r = end_guard(f);
+        errint_t r = end_guard(f); /* all pages are in the kernel's cache */
         if (r < 0)
                 return fail(f->vfs, r, SQLITE_IOERR_DIR_FSYNC);
         if (f->layer || f->vfs->frozen || f->vfs->search)

@@ -38,7 +38,8 @@ uint64_t vfs_take_growth(struct vfs *v); /* of that file, as SQLite has last ann
 struct sqlite3;
 struct disk_file *vfs_database_file(struct sqlite3 *db); /* borrowed; NULL while it is frozen */
 struct vfs_guard {
-        /* Called just before a transaction first writes to the database. An error fails that write. */
+        /* Called just before a transaction first writes to the database. An error fails that write. If it bars openers, that ends
+         * when all pages are written. */
         errint_t (*before)(void *ctx, struct disk_file *database, bool yields);
         /* Called before the next flush or close of the database. An error fails that flush. */
         errint_t (*after)(void *ctx);

@@ -61,6 +61,7 @@ struct disk_ops {
         uint64_t (*identity)(struct disk_file *f);
         bool (*is_being_read)(struct disk_file *f);
         bool (*may_be_cached)(struct disk_file *f);
+        bool (*bar_openers)(struct disk_file *f, bool on);
         void (*touch)(struct disk_file *f);
 };
 /* Implementations embed these as their first member. */
@@ -101,6 +102,8 @@ static inline uint64_t disk_identity(struct disk_file *f) { return f->ops->ident
 /* Of a locked database that admits readers (store/whole.h): one of them is in a transaction; one may have it open. */
 static inline bool disk_is_being_read(struct disk_file *f) { return f->ops->is_being_read && f->ops->is_being_read(f); }
 static inline bool disk_may_be_cached(struct disk_file *f) { return f->ops->may_be_cached && f->ops->may_be_cached(f); }
+/* While on, open(2) of such a database waits, or with O_NONBLOCK fails. False: somebody has it open already. */
+static inline bool disk_bar_openers(struct disk_file *f, bool on) { return !f->ops->bar_openers || f->ops->bar_openers(f, on); }
 static inline void disk_touch(struct disk_file *f) { /* sets the mtime, if it can */
         if (f->ops->touch)
                 f->ops->touch(f);
