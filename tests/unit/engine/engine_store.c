@@ -154,6 +154,8 @@ START_TEST(trouble_waits_for_room) {
         struct answer a = ANSWER, b = ANSWER, c = ANSWER;
         struct mkdir_op m, n;
         engine_submit(rig.engine, mkdir_op(&m, 0, 1), answered, &a, NULL);
+        if (rig.config.level == LEVEL_FILESYSTEM) /* else a busy runner could begin both at once */
+                ck_assert(rig_wait_for(waits_for_room));
         engine_submit(rig.engine, mkdir_op(&n, 0, 2), answered, &b, NULL);
         ck_assert(rig_wait_for(waits_for_room));
         if (rig.config.level == LEVEL_FILESYSTEM)
