@@ -483,7 +483,7 @@ static errint_t start_guardian(struct daemon *d, struct fault *f) {
         errint_t error = guardian_start(&config, &d->guardian);
 
         if (error == 0)
-                error = liveness_start(&d->liveness, d->guardian, MIN_OF(config.hang_report_ms, config.hang_kill_ms));
+                error = liveness_start(&d->liveness, d->guardian, &config);
         if (error < 0)
                 return fault_set(f, 1, error, "cannot start the guardian process: %s", strerror(-error));
         crash_watch(&(struct crash_config){.directory = rundir_path(d->rundir), .trace = d->trace, .told = guardian_crashed});

@@ -7,6 +7,8 @@
 #include "excuse.h"
 #include "service.h"
 
+#include <stdlib.h>
+
 #define BEATS_PER_LIMIT 4u /* so that a limit is met with an error of a quarter */
 #define INTERVAL_MAX_MS 2500u
 #define QUICK_BEAT_MS   100u    /* unless it serves */
@@ -39,6 +41,19 @@ struct beat {
         uint64_t next_ms;
 };
 
+/* Takes the place of a guardian that was killed. It counts beats, so a pause of the machine does
+ * not count. It logs nothing, because a hung thread may hold the log. */
+static void abort_if_hung(struct liveness *l, const struct beat *b) {
+        l->still_late &= b->late;
+        if (l->still_late == 0) {
+                l->still_late = b->late;
+                l->late_ms = 0;
+        }
+        l->late_ms += b->next_ms;
+        if (l->still_late != 0 && l->late_ms >= l->kill_ms)
+                abort();
+}
+
 static struct beat judge(struct liveness *l, struct excuse *excuse) {
         HOLD(&l->lock);
         const struct excuse_sample now = excuse_sample();
@@ -53,8 +68,8 @@ static struct beat judge(struct liveness *l, struct excuse *excuse) {
         l->idle_ms = excused ? 0 : l->idle_ms + b.next_ms;
         if (excused || (!serves && l->idle_ms < IDLE_MS))
                 b.late = 0;
-        if (l->phase.kind != PHASE_STARTING)
-                guardian_beat(l->guardian, b.late);
+        if (l->phase.kind != PHASE_STARTING && !guardian_beat(l->guardian, b.late))
+                abort_if_hung(l, &b);
         if (excused && l->phase.offer)
                 keeper_progress(l->phase.offer);
         if (b.late || l->phase.kind == PHASE_STARTING ||
@@ -80,8 +95,12 @@ static void *liveness_main(void *arg) {
         return NULL;
 }
 
-errint_t liveness_start(struct liveness *l, struct guardian *guardian, uint64_t limit_ms) {
+errint_t liveness_start(struct liveness *l, struct guardian *guardian,
+                        const struct guardian_config *limits) {
+        const uint64_t limit_ms = MIN_OF(limits->hang_report_ms, limits->hang_kill_ms);
+
         l->guardian = guardian;
+        l->kill_ms = limits->hang_kill_ms;
         l->interval_ms = MIN_OF(MAX_OF(limit_ms / BEATS_PER_LIMIT, 1u), INTERVAL_MAX_MS);
         l->main_answered = l->engine_answered = true;
         l->control_turns = UINT64_MAX;

@@ -35,15 +35,17 @@ struct liveness_phase {
 struct liveness {
         struct thread_loop loop;
         struct guardian *guardian;
-        uint64_t interval_ms;
+        uint64_t interval_ms, kill_ms;
         _Atomic bool main_answered, engine_answered, ping_due;
         pthread_mutex_t lock; /* guards the rest */
         struct liveness_phase phase;
         uint64_t control_turns, mount_mark, idle_ms, notified_ms;
+        uint32_t still_late; /* without a guardian: the loops that have been late for late_ms */
+        uint64_t late_ms;
 };
 
-/* limit_ms: the shorter of the guardian's limits. */
-errint_t liveness_start(struct liveness *l, struct guardian *guardian, uint64_t limit_ms);
+errint_t liveness_start(struct liveness *l, struct guardian *guardian,
+                        const struct guardian_config *limits);
 /* These two do nothing unless it has been started. */
 void liveness_enter(struct liveness *l, struct liveness_phase phase);
 void liveness_stop(struct liveness *l);

@@ -175,12 +175,13 @@ errint_t guardian_keep(struct guardian *g, const char *run_dir, int connection, 
         return error < 0 ? error : pass(g, GUARDIAN_CONNECTION, crashes, connection);
 }
 
-void guardian_beat(struct guardian *g, uint32_t late) {
-        if (tell(g->fd, GUARDIAN_BEAT, (uint8_t)late) || atomic_exchange(&g->told_end, true))
-                return;
-        log_warning("the guardian process has exited: nothing ends this daemon if it hangs, or keeps %s mounted if it crashes; "
-                    "run `coterie restart`",
-                    g->config.mountpoint);
+bool guardian_beat(struct guardian *g, uint32_t late) {
+        if (tell(g->fd, GUARDIAN_BEAT, (uint8_t)late))
+                return true;
+        if (!atomic_exchange(&g->told_end, true))
+                log_warning("the guardian process has exited: nothing keeps %s mounted if this daemon crashes; run `coterie restart`",
+                            g->config.mountpoint);
+        return false;
 }
 
 void guardian_rest(struct guardian *g) {

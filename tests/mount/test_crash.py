@@ -1,4 +1,5 @@
 """Stopping and dying: what SIGTERM promises, what kill -9 must not lose, and starts under odd circumstances."""
+import ctypes
 import errno
 import os
 import random
@@ -19,6 +20,7 @@ from workload import difference, snapshot
 group_options(__name__, seconds=50, long=True)
 
 KILLS = volume(30, 300, soak=3000)
+PTRACE_SEIZE, PTRACE_INTERRUPT = 0x4206, 0x4207
 
 
 @test(timeout=900)
@@ -302,6 +304,22 @@ def hanging_is_reported_and_may_be_ended(t):
     d.signal(signal.SIGSTOP)
     d.wait_gone()
     eq('has hung for too long; killing it' in d.log_tail(), True, d.log_tail())
+    eq('SIGABRT' in (d.run_dir / 'trace.txt').read_text(), True)
+    d.start()
+    eq((d.mnt / 'f').read_text(), 'content')
+
+
+@test
+def a_hang_is_ended_without_the_guardian(t):
+    d = t.daemon(options=['--hang-kill', '8s'])
+    (d.mnt / 'f').write_text('content')
+    guardian, = guardians(d)
+    os.kill(guardian, signal.SIGKILL)
+    wait_until(lambda: 'guardian process has exited' in d.log_tail(), 100, 'a line in the log')
+    d.expect_alive = False
+    for request in PTRACE_SEIZE, PTRACE_INTERRUPT:  # stops the main thread, and no other
+        eq(ctypes.CDLL(None).ptrace(request, d.pid, None, None), 0)
+    wait_until(lambda: os.WIFSIGNALED(os.waitpid(d.pid, os.WNOHANG)[1]), 100, 'the abort')
     eq('SIGABRT' in (d.run_dir / 'trace.txt').read_text(), True)
     d.start()
     eq((d.mnt / 'f').read_text(), 'content')

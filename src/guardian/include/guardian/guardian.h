@@ -3,7 +3,7 @@
  * A daemon that is killed does not end while one of its threads sits in the kernel: telling it of a change waits for a directory whose lock
  * a process holds that waits for this very daemon; a flush waits for a disk that does not answer. As the open /dev/fuse keeps the
  * connection alive meanwhile, every process on the mount hangs in D state. The guardian acts the moment the daemon begins to die: it
- * keeps the mount for the next daemon (keeper.h), or else cuts the connection. It alone ends a daemon whose loops make no step.
+ * keeps the mount for the next daemon (keeper.h), or else cuts the connection. It also ends a daemon whose loops make no step.
  *
  * How it knows: a thread that does nothing but wait has a table of open files of its own (unshare(2), CLONE_FILES), and in it the only
  * writing end of a pipe. When the process is killed this thread ends at once, whatever the others are stuck in, and with it the pipe. A
@@ -49,7 +49,8 @@ void guardian_mounted(struct guardian *g, int abort_fd);
 /* Before guardian_mounted: if the daemon dies, the mount is kept for the next one. The descriptors stay the caller's. crashes: see
  * struct keeper_offer. */
 errint_t guardian_keep(struct guardian *g, const char *run_dir, int connection, int table, unsigned crashes);
-/* late: bits of loops that did not answer since the last beat. The first one starts the watchdog. Any thread, never blocks. */
-void guardian_beat(struct guardian *g, uint32_t late);
+/* late: bits of loops that did not answer since the last beat. The first one starts the watchdog. Any thread, never blocks.
+ * False: the guardian has ended. */
+bool guardian_beat(struct guardian *g, uint32_t late);
 void guardian_rest(struct guardian *g); /* no beats from here on */
 void guardian_crashed(int signal); /* from its handler: a signal ends the process. Async-signal-safe; nothing without a guardian */
