@@ -14,6 +14,7 @@ ELSEWHERE = {'As Debian packages': 1, 'From the build directory': 1} | DEVICE
 ELSEWHERE['If addresses have already changed'] = 1  # cluster.commands.new_addresses
 ELSEWHERE['Direct port'] = 1  # package.boots
 ELSEWHERE['The least wear'] = 1  # package.least_wear
+ELSEWHERE['Go back to 0.10.0'] = 0  # cluster.restarts.upgrade_steps, with programs for packages
 CLAIMS.update(ELSEWHERE)
 
 
