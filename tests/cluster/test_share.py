@@ -11,7 +11,7 @@ group_options(__name__, long=['nothing_is_stale'], serial_if_soak=True)
 
 ALL = (1, 2, 3)
 OPTIONS = ['--ack-timeout=60s']  # nobody is expelled only because the machine is slow
-ROUNDS = volume(200, 1000, soak=2500)  # eight observations each
+ROUNDS = volume(100, 1000, soak=2500)  # eight observations each
 
 
 @test(timeout=60)

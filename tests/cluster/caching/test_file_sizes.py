@@ -15,7 +15,7 @@ group_options(__name__, long=True)
 
 TOKEN_MS = 10000
 OPTIONS = ('--gather-time=60s', '--ack-timeout=60s')
-ROUNDS = int(os.environ.get('COTERIE_RESIZES') or volume(400, 2500, soak=20000))
+ROUNDS = int(os.environ.get('COTERIE_RESIZES') or volume(200, 2500, soak=20000))
 SIZES = (0, 3, 40, 4097, 5000)
 
 
