@@ -204,8 +204,8 @@ static bool is_in_use(int fd) {
 
 /* A crash can leave one beside the database, or beside its target if it is a symlink. */
 static void remove_unfinished_copy(void) {
-        cleanup_free char *real = realpath(SITE_DATABASE, nullptr);
-        g_autofree char *copy = g_strconcat(real ?: SITE_DATABASE, NEXT_SUFFIX, nullptr);
+        cleanup_free char *real = disk_real_path(SITE_DATABASE);
+        g_autofree char *copy = g_strconcat(real, NEXT_SUFFIX, nullptr);
 
         (void)unlink(copy); /* there is hardly ever one */
 }

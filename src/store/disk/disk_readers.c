@@ -4,6 +4,7 @@
 #include "base/disk_wait.h"
 #include "core/limits.h"
 #include "disk_private.h"
+#include "store/whole.h"
 
 #include <endian.h>
 #include <glib.h>

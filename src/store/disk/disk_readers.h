@@ -4,8 +4,6 @@
 
 #include "store/disk.h"
 
-/* Where `path` leads, or else `path` itself. free() it. */
-char *disk_real_path(const char *path);
 /* Makes `path` a copy with the same owner and mode. It is flushed and locked, and openers wait
  * (disk_bar_openers). After an error, the caller removes it. */
 errint_t disk_copy(struct disk_file *f, const char *path, struct disk_file **ret);
